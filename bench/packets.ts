@@ -2,6 +2,7 @@
 // packets. Client and server share one core, and all paths are measured in turn.
 import { docker, type Engine, home, joinHosts, makeSwarm, must, openDocker, openWeft } from "./engines.ts";
 import { inContainer } from "./measure.ts";
+import { startPair, type Variant } from "./pairs.ts";
 import {
   bareHosts,
   type Ends,
@@ -10,11 +11,9 @@ import {
   type Kind,
   medianRate,
   medianShare,
-  openTraffic,
-  portRange,
+  openOnOneCore,
   printTable,
   sampleInTurn,
-  startTask,
   type Traffic,
 } from "./traffic.ts";
 
@@ -40,12 +39,6 @@ async function imitateCard({ hosts, switchNamespace }: Hosts, settings: string):
     await ethtool(switchNamespace, ifname, "tso off");
 }
 
-interface Variant {
-  readonly isDirect?: boolean;
-  readonly hasPolicy?: boolean;
-  readonly via?: "virtual IP" | "mesh";
-}
-
 const variants: Readonly<Record<string, Variant>> = {
   overlay: {},
   "virtual IP": { via: "virtual IP" },
@@ -55,30 +48,6 @@ const variants: Readonly<Record<string, Variant>> = {
   "direct virtual IP": { isDirect: true, via: "virtual IP" },
   "direct overlay with policy at both ends": { isDirect: true, hasPolicy: true },
 };
-
-async function startPair(engine: Engine, index: number, { isDirect = false, hasPolicy, via }: Variant): Promise<Ends> {
-  const [network, server, client] = [`net${index}`, `s${index}`, `c${index}`];
-  await docker(engine, 0, "network", "create", "-d", "overlay", "-o", `weft.direct=${isDirect}`, network);
-  const rule = (side: string, peer: string) => (hasPolicy ? [`--label=weft.allow.${side}=${peer}:${portRange}`] : []);
-  const flags = via === "mesh" ? [`--publish=${portRange}:${portRange}`] : rule("from", client);
-  const serving = await startTask(engine, { name: server, host: 1, network, flags });
-  if (via === "mesh") {
-    const address = engine.hosts[0]?.address ?? "";
-    return { client: inNamespace(engine.switchNamespace), server: serving.inside, address };
-  }
-  const calling = await startTask(engine, { name: client, host: 0, network, flags: rule("to", server) });
-  const virtual = await docker(
-    engine,
-    0,
-    "service",
-    "inspect",
-    "-f",
-    "{{(index .Endpoint.VirtualIPs 0).Addr}}",
-    server,
-  );
-  const address = via === undefined ? serving.address : virtual.replace(/\/.*/, "");
-  return { client: calling.inside, server: serving.inside, address };
-}
 
 /** These are plain containers, because dockerd's services need IPVS. */
 async function startContainers(engine: Engine): Promise<Ends> {
@@ -155,11 +124,6 @@ export async function benchMesh(runs: number): Promise<void> {
     lines.push([index === 0 ? "task on another node" : "task on the node that is called", ...shares]);
   }
   printTable(["routing mesh, of a virtual IP", ...kinds], lines);
-}
-
-function openOnOneCore({ client, server, address }: Ends): Promise<Traffic> {
-  const pinned = ["taskset", "-c", "0"];
-  return openTraffic({ client: [...pinned, ...client], server: [...pinned, ...server], address });
 }
 
 /** Two hosts on a switch, without an engine's rules and connection tracking. */

@@ -1,17 +1,16 @@
-// Services: how fast the virtual IP and the routing mesh open connections, how soon they follow what happens to tasks, and what an
-// update costs the clients. On both engines where the kernel has IPVS, which Docker needs.
+// Services: how soon virtual IPs and names follow what happens to tasks, and what an update costs the clients. Docker's virtual
+// IPs need a kernel with IPVS.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../src/lib/base/testing-eventually.ts";
 import { command } from "../test/support/lab.ts";
 import { underLoad } from "../test/support/requests.ts";
-import { docker, type Engine, must } from "./engines.ts";
+import { docker, type Engine } from "./engines.ts";
 import type { Row } from "./figures.ts";
-import { inContainer, interleaved } from "./measure.ts";
+import { interleaved } from "./measure.ts";
 
 /** An image of a registry that refuses at once: dockerd asks each time, and waits long for one that is silent. */
 export const image = "localhost:1/weft-examples:latest";
-const published = 8089;
 /** Under emulation the programs take minutes to start. */
 const isEmulated = process.env["FULL_KERNEL"] !== undefined;
 const replicas = isEmulated ? 2 : 4;
@@ -39,12 +38,6 @@ const isServed = (engine: Engine, name: string, count: number) =>
     return shown === `${count}/${count}`;
   });
 
-const perSecond = (output: string) => Number(/Requests\/sec:\s*([\d.]+)/.exec(output)?.[1]);
-
-/** New connections: nothing is kept open. */
-const wrk = (from: readonly string[], url: string) =>
-  must([...from, "wrk", "-t1", "-c16", isEmulated ? "-d8s" : "-d4s", "-H", "Connection: close", url]).then(perSecond);
-
 /** Measures what the engines can do here and tells each row as soon as it is there; one that fails is told and left out. */
 export async function services(
   engines: readonly Engine[],
@@ -54,8 +47,8 @@ export async function services(
   const rows: Row[] = [];
   const add = async (row: Row["name"], unit: string, better: Row["better"], measured: Measured) => {
     try {
-      const { among, count = runs, hasWarmUp = false, measure } = measured;
-      const done = await interleaved({ name: row, unit, better }, among, count, measure, hasWarmUp);
+      const { among, count = runs, measure } = measured;
+      const done = await interleaved({ name: row, unit, better }, among, count, measure, false);
       rows.push(done);
       await tell(done);
     } catch (error) {
@@ -65,17 +58,6 @@ export async function services(
   const hasIpvs = (await command(["modprobe", "-q", "ip_vs"])).code === 0;
   const balancing = engines.filter(({ name }) => hasIpvs || name === "weft");
   for (const engine of engines) await prepare(engine, balancing.includes(engine));
-  const hasWarmUp = !isEmulated;
-  await add("new connections through a virtual IP", "connections/s", "more", {
-    among: balancing,
-    hasWarmUp,
-    measure: async (engine) => wrk(await inContainer(engine, 0, "client"), `http://${await virtualIp(engine)}/`),
-  });
-  await add("new connections through the mesh", "connections/s", "more", {
-    among: balancing,
-    hasWarmUp,
-    measure: (engine) => wrk(outside(engine), `http://${engine.hosts[1]?.address}:${published}/`),
-  });
   for (const mode of ["vip", "dnsrr"] as const) {
     // Where Docker has its virtual IPs, there is nothing that only the names could tell.
     const among = mode === "vip" ? balancing : hasIpvs ? [] : engines;
@@ -100,13 +82,12 @@ export async function services(
 interface Measured {
   readonly among: readonly Engine[];
   readonly count?: number;
-  readonly hasWarmUp?: boolean;
   readonly measure: (engine: Engine, run: number) => Promise<number>;
 }
 
 /** The services that are asked, and the client that asks. */
 async function prepare(engine: Engine, isBalancing: boolean): Promise<void> {
-  if (isBalancing) await serve(engine, "vip", replicas, "-p", `${published}:80`);
+  if (isBalancing) await serve(engine, "vip", replicas);
   if (!isEmulated) await serve(engine, "dnsrr", replicas, "--endpoint-mode", "dnsrr");
   await docker(engine, 0, "run", "-d", "--name", "client", "--network", "bench", image, "sleep", "100000");
   for (const name of [...(isBalancing ? ["vip"] : []), ...(isEmulated ? [] : ["dnsrr"])]) {
@@ -116,26 +97,6 @@ async function prepare(engine: Engine, isBalancing: boolean): Promise<void> {
       return true;
     });
   }
-  if (!isBalancing) return;
-  await until("the mesh answers", async () => {
-    await must([
-      ...outside(engine),
-      "curl",
-      "-sf",
-      "--max-time",
-      "2",
-      `http://${engine.hosts[0]?.address}:${published}/`,
-    ]);
-    return true;
-  });
-}
-
-const outside = (engine: Engine) => ["nsenter", `--net=/run/netns/${engine.switchNamespace}`];
-
-async function virtualIp(engine: Engine): Promise<string> {
-  const network = await docker(engine, 0, "network", "inspect", "-f", "{{.Id}}", "bench");
-  const format = `{{range .Endpoint.VirtualIPs}}{{if eq .NetworkID "${network}"}}{{.Addr}}{{end}}{{end}}`;
-  return (await docker(engine, 0, "service", "inspect", "-f", format, "vip")).replace(/\/.*/, "");
 }
 
 const clientNamespace = async (engine: Engine) =>

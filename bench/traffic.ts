@@ -9,6 +9,7 @@ import { inContainer } from "./measure.ts";
 export const ports = { throughput: 5201, connections: 5202, control: 5203, requests: 5204 } as const;
 export const portRange = `${ports.throughput}-${ports.requests}`;
 const seconds = 1;
+const nginx = [`${home}/.weft/tools/nginx/usr/sbin/nginx`, "-e", "stderr", "-c", `${home}/bench/nginx.conf`];
 
 export interface Ends {
   /** Words that run a command in the network namespace of each end. */
@@ -39,18 +40,18 @@ export interface Traffic extends Disposable {
 export async function openTraffic({ client, server, address, portOffset = 0 }: Ends): Promise<Traffic> {
   using stack = new DisposableStack();
   const serve = async (port: number, words: readonly string[]) => {
-    const [file = "", ...args] = [...server, ...words, `${port}`];
+    const [file = "", ...args] = [...server, ...words];
     const child = stack.adopt(spawn(file, args, { stdio: "ignore" }), (one) => one.kill("SIGKILL"));
     const listens = async () => (await must([...server, "ss", "-ltnH", `sport = :${port}`])) !== "";
     await eventually("the server listens", listens);
     return child.pid ?? Number.NaN;
   };
-  const iperfPid = await serve(ports.throughput, ["iperf3", "-s", "-p"]);
-  const httpPid = await serve(ports.connections, [process.execPath, `${home}/bench/http-server.ts`]);
+  const iperfPid = await serve(ports.throughput, ["iperf3", "-s", "-p", `${ports.throughput}`]);
+  const httpPid = await serve(ports.connections, nginx);
   const iperf = ["iperf3", "-t", `${seconds}`, "-f", "g", "-p", `${ports.throughput + portOffset}`, "-c", address];
   const url = `http://${address}:${ports.connections + portOffset}/`;
   const wrk = ["wrk", "-t", "1", "-c", "32", "-d", `${seconds}`, "-H", "Connection: close", url];
-  const qperfPid = await serve(ports.control, ["qperf", "-lp"]);
+  const qperfPid = await serve(ports.control, ["qperf", "-lp", `${ports.control}`]);
   const qperf = ["qperf", address, "-lp", `${ports.control}`, "-ip", `${ports.requests}`, "-t", `${seconds}`];
   const measure = (kind: Kind) => {
     switch (kind) {
@@ -67,14 +68,17 @@ export async function openTraffic({ client, server, address, portOffset = 0 }: E
     }
   };
   await must([...client, "curl", "-sS", "--retry", "30", "--retry-delay", "1", "--retry-all-errors", "-m", "2", url]);
-  // The server's code is not compiled yet in the first run, which would hide the kernel's share.
-  await measure("connections");
   const servers = stack.move();
   return {
     samples: { throughput: [], requests: [], connections: [] },
     measure,
     [Symbol.dispose]: () => servers.dispose(),
   };
+}
+
+export function openOnOneCore({ client, server, address }: Ends): Promise<Traffic> {
+  const pinned = ["taskset", "-c", "0"];
+  return openTraffic({ client: [...pinned, ...client], server: [...pinned, ...server], address });
 }
 
 /**
@@ -121,12 +125,19 @@ export function medianRate({ samples }: Traffic, { kind, by }: { kind: Kind; by:
   return median(samples[kind].map((one) => one[by])).toPrecision(3);
 }
 
+interface Comparison {
+  readonly of: Traffic;
+  readonly kind: Kind;
+  readonly by: keyof Rates;
+}
+
 /** Neighbours in time meet the same load, so each ratio is taken within one run. */
-export function medianShare(
-  { samples }: Traffic,
-  { of, kind, by }: { of: Traffic; kind: Kind; by: keyof Rates },
-): string {
-  return median(samples[kind].map((one, at) => one[by] / (of.samples[kind][at]?.[by] ?? Number.NaN))).toFixed(2);
+export function sharesOf({ samples }: Traffic, { of, kind, by }: Comparison): readonly number[] {
+  return samples[kind].map((one, at) => one[by] / (of.samples[kind][at]?.[by] ?? Number.NaN));
+}
+
+export function medianShare(traffic: Traffic, comparison: Comparison): string {
+  return median(sharesOf(traffic, comparison)).toFixed(2);
 }
 
 function median(values: readonly number[]): number {

@@ -1,0 +1,56 @@
+// Measures the CPU cost of each path of a swarm as a ratio to dockerd's: node bench/paths.ts RUNS [PATTERN]. It needs IPVS and
+// IPsec, which the emulated machine has. Client and server share one core, and the engines take turns.
+import * as z from "zod";
+import { installAppArmor, isEmulated, loadCipher } from "../test/full-kernel/support.ts";
+import { type Engine, joinHosts, must, openDocker, openWeft } from "./engines.ts";
+import { quantile } from "./figures.ts";
+import { startPair, type Variant } from "./pairs.ts";
+import { type Kind, openOnOneCore, printTable, sampleInTurn, sharesOf } from "./traffic.ts";
+
+const [runsText = "9", pattern = ""] = process.argv.slice(2);
+const runs = z.coerce.number().int().positive().parse(runsText);
+
+/** Encryption is the last, because its rules stay on the hosts. */
+const variants: Readonly<Record<string, Variant>> = {
+  overlay: {},
+  "virtual IP": { via: "virtual IP" },
+  "routing mesh, task on another node": { via: "mesh" },
+  "routing mesh, task on the node that is called": { via: "mesh on the task's node" },
+  "encrypted overlay": { isEncrypted: true },
+};
+const kinds: readonly Kind[] = ["throughput", "requests", "connections"];
+
+/** The median, and the middle half of the rounds. */
+function describe(ratios: readonly number[]): string {
+  const [low, median, high] = [0.25, 0.5, 0.75].map((share) => quantile(ratios, share).toFixed(2));
+  return `${median} (${low} to ${high})`;
+}
+
+async function compare(engines: readonly [Engine, Engine], index: number, variant: Variant): Promise<string[]> {
+  await using ourPair = await startPair(engines[0], index, variant);
+  await using theirPair = await startPair(engines[1], index, variant);
+  using ours = await openOnOneCore(ourPair);
+  using theirs = await openOnOneCore(theirPair);
+  for (let run = 0; run < runs; run++) await sampleInTurn([ours, theirs], run, kinds);
+  return kinds.map((kind) => describe(sharesOf(ours, { of: theirs, kind, by: "cpu" })));
+}
+
+// dockerd sets the options of IPVS before it loads the module.
+await must(["modprobe", "ip_vs"]);
+if (isEmulated) {
+  await installAppArmor();
+  await loadCipher();
+}
+await using weft = await openWeft();
+await using dockerd = await openDocker();
+await joinHosts(weft);
+await joinHosts(dockerd);
+
+const lines: string[][] = [];
+for (const [index, [name, variant]] of Object.entries(variants).entries()) {
+  if (!new RegExp(pattern).test(name)) continue;
+  const cells = [name, ...(await compare([weft, dockerd], index, variant))];
+  console.error(cells.join(" | "));
+  lines.push(cells);
+}
+printTable(["Weft's rate, of Docker's", ...kinds], lines);
