@@ -26,7 +26,7 @@ export function detachPeers(draft: Draft, networkId: string): void {
   updateNetworks(draft, (network) => (network.id === networkId ? { ...network, isRemoved: true } : network));
 }
 
-/** Gives peers a new network with the name of a removed one, if their files have room for a subnet of it. */
+/** Gives peers a new network with the name of a removed one, if their files have addresses for a subnet of it. */
 export function reattachPeers(draft: Draft, created: Network): void {
   updateNetworks(draft, (former, peer) => {
     if (former.isRemoved !== true || former.name !== created.spec?.annotations?.name) return former;
@@ -60,7 +60,7 @@ export function updateSubnets(draft: Draft): void {
   });
 }
 
-/** A subnet keeps its alias. A new one takes that of a former subnet of its size, or else room in the spare range. */
+/** A subnet keeps its alias. A new one takes that of a former subnet of its size, or else a free part of the spare range. */
 function withNetwork(former: PeerNetwork, network: Network, peer: WireGuardPeer): PeerNetwork {
   const next = peerNetworkOf(decodeNetwork(network));
   if (next === undefined) return former;
@@ -73,7 +73,7 @@ function withNetwork(former: PeerNetwork, network: Network, peer: WireGuardPeer)
   const known = [...subnets, ...laterSubnets.map(({ subnet }) => subnet)];
   for (const subnet of present.filter((one) => !includes(known, one))) {
     const unused = subnets.findIndex((one) => one.prefix === subnet.prefix && !includes(present, one));
-    const offset = spare && findRoom(subnet, { spare, taken: [...ofOthers, ...laterSubnets] });
+    const offset = spare && findFreeRange(subnet, { spare, taken: [...ofOthers, ...laterSubnets] });
     if (unused >= 0) subnets[unused] = subnet;
     else if (offset !== undefined) laterSubnets.push({ subnet, offset });
   }
@@ -88,7 +88,7 @@ function withNetwork(former: PeerNetwork, network: Network, peer: WireGuardPeer)
 }
 
 /** The first offset in the spare range at which an alias of the subnet's size is aligned and free. */
-function findRoom(
+function findFreeRange(
   subnet: Cidr,
   { spare, taken }: { readonly spare: Cidr; readonly taken: readonly LaterSubnet[] },
 ): number | undefined {

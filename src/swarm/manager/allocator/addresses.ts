@@ -70,7 +70,7 @@ export function allocateAddress(draft: Draft, network: Network, wanted: string, 
 }
 
 /** Lets the network grow until it has so many free addresses. @throws {EngineError} `exhausted` if it cannot. */
-export function makeRoom(
+export function growUntilFree(
   draft: Draft,
   network: Network,
   { pointers, count }: { readonly pointers: AddressPointers; readonly count: number },

@@ -18,7 +18,7 @@ import { needsIngress } from "../../shared/state/ports.ts";
 import { isGivenUp, stateOf } from "../../shared/state/tasks.ts";
 import { type AddressPointers, takeFixedAddress } from "./addresses.ts";
 import { attachTask, type FixedAddress } from "./attachments.ts";
-import { keepRoomForNodes } from "./room.ts";
+import { keepAddressesForNodes } from "./free-addresses.ts";
 import { hasEndpoint, ingressOrThrow } from "./services.ts";
 
 /** Whether the task should run but has no addresses yet. */
@@ -42,7 +42,7 @@ export function allocateTask(draft: Draft, task: Task, pointers: AddressPointers
   for (const { target } of configs) {
     const network = draft.get("network", target);
     const isFixed = fixedSlotIp(service?.spec?.annotations, target, task.slot) !== undefined;
-    if (network !== undefined && isOverlay(network) && !isFixed) keepRoomForNodes(draft, network, pointers);
+    if (network !== undefined && isOverlay(network) && !isFixed) keepAddressesForNodes(draft, network, pointers);
   }
   const status = create(TaskStatusSchema, {
     state: TaskState.PENDING,

@@ -17,7 +17,7 @@ import { stateOf } from "../../shared/state/tasks.ts";
 import { groupNameOf } from "../../shared/volumes/groups.ts";
 import { missingDataReason } from "../../shared/volumes/missing-data.ts";
 import { keptVolumesOf, startsFirst } from "../../shared/volumes/mounts.ts";
-import { NodeRoom } from "../allocator/room.ts";
+import { FreeAddresses } from "../allocator/free-addresses.ts";
 import { awaitReportsForNew } from "../volumes/awaited-reports.ts";
 import { adoptAnonymousVolumes, followTasks } from "../volumes/task-history.ts";
 import { BootingNodes } from "./booting-nodes.ts";
@@ -54,7 +54,7 @@ export class Scheduler implements Disposable {
   readonly #loads: NodeLoads;
   readonly #booting: BootingNodes;
   readonly #rounds: ReconcileLoop;
-  readonly #rooms = new WeakMap<Draft, NodeRoom>();
+  readonly #freeAddresses = new WeakMap<Draft, FreeAddresses>();
   /** All tasks that wait for a node. */
   readonly #pending = new Set<string>();
   /** Tasks for the next round. */
@@ -193,14 +193,14 @@ export class Scheduler implements Disposable {
     tried: Set<string>,
   ): void {
     let placement: Placement | undefined;
-    const room = this.#roomIn(draft);
+    const addresses = this.#freeAddressesIn(draft);
     for (const [at, task] of group.entries()) {
       const waiting = previousTaskReason(draft, task);
       if (waiting !== undefined) {
         this.#refuse(draft, task, waiting);
         continue;
       }
-      const canJoin = (load: NodeLoad) => room.problemOf(task, load.node) === undefined;
+      const canJoin = (load: NodeLoad) => addresses.problemOf(task, load.node) === undefined;
       const place = () => new Placement(task, loads.filter(canJoin), { nowMs: this.#options.clock.now(), replaced });
       placement ??= place();
       let choice = placement.next(task);
@@ -210,7 +210,7 @@ export class Scheduler implements Disposable {
         choice = placement.next(task);
       }
       if (choice === undefined || draft.get("node", choice.load.node.id) === undefined) {
-        const unmet = explainWithOverlays(task, loads, room);
+        const unmet = explainWithOverlays(task, loads, addresses);
         const { noSuitableNode } = taskErrorPrefixes;
         const text = reason ?? (unmet === "" ? noSuitableNode : `${noSuitableNode} (${unmet})`);
         for (const left of group.slice(at)) this.#refuse(draft, left, text);
@@ -221,8 +221,8 @@ export class Scheduler implements Disposable {
     }
   }
 
-  #roomIn(draft: Draft): NodeRoom {
-    return valueFor(this.#rooms, draft, () => new NodeRoom(draft));
+  #freeAddressesIn(draft: Draft): FreeAddresses {
+    return valueFor(this.#freeAddresses, draft, () => new FreeAddresses(draft));
   }
 
   /** Tasks of global services have their node. It only needs to accept them. */
@@ -234,7 +234,7 @@ export class Scheduler implements Disposable {
       this.#refuse(draft, task, filters.explain());
       return;
     }
-    const problem = this.#roomIn(draft).problemOf(task, load.node);
+    const problem = this.#freeAddressesIn(draft).problemOf(task, load.node);
     if (problem !== undefined) {
       this.#refuse(draft, task, problem);
       return;
@@ -253,7 +253,7 @@ export class Scheduler implements Disposable {
       status: create(TaskStatusSchema, { state: TaskState.ASSIGNED, message, timestamp }),
     };
     draft.put("task", assigned);
-    this.#roomIn(draft).admit(task, choice.load.node);
+    this.#freeAddressesIn(draft).admit(task, choice.load.node);
     bindVolumes(draft, assigned);
     tried.add(task.id);
     this.#loads.setTask(task.id, assigned);
@@ -274,9 +274,11 @@ export class Scheduler implements Disposable {
 }
 
 /** Why no node takes the task: its own requirements, and then the overlays that the fitting nodes cannot join. */
-function explainWithOverlays(task: Task, loads: readonly NodeLoad[], room: NodeRoom): string {
+function explainWithOverlays(task: Task, loads: readonly NodeLoad[], addresses: FreeAddresses): string {
   const filters = new Filters(task);
-  const problem = loads.filter((load) => filters.fits(load)).flatMap(({ node }) => room.problemOf(task, node) ?? [])[0];
+  const problem = loads
+    .filter((load) => filters.fits(load))
+    .flatMap(({ node }) => addresses.problemOf(task, node) ?? [])[0];
   return [explain(task, loads), problem ?? ""].filter((text) => text !== "").join("; ");
 }
 

@@ -7,7 +7,7 @@ import { isOverlay } from "../../shared/state/network-facts.ts";
 import { canJoin, describeUnjoinable, hasAddressOn } from "../../shared/state/network-nodes.ts";
 import type { Draft, View } from "../../shared/state/objects.ts";
 import { stateOf } from "../../shared/state/tasks.ts";
-import { AddressPointers, countFree, latest, makeRoom } from "./addresses.ts";
+import { AddressPointers, countFree, growUntilFree, latest } from "./addresses.ts";
 
 /** No more addresses are kept for nodes. The scheduler then uses the nodes that have got one. */
 const maxKept = 16;
@@ -16,9 +16,9 @@ const maxKept = 16;
  * Must pass before a task that has no node yet takes an address.
  * @throws {EngineError} `exhausted` if the nodes of the tasks that wait for the scheduler may need what is left.
  */
-export function keepRoomForNodes(draft: Draft, network: Network, pointers: AddressPointers): void {
+export function keepAddressesForNodes(draft: Draft, network: Network, pointers: AddressPointers): void {
   if (countFree(draft, network, { pointers, atMost: maxKept + 1 }) > maxKept) return;
-  makeRoom(draft, network, { pointers, count: 1 + neededByNodes(draft, network) });
+  growUntilFree(draft, network, { pointers, count: 1 + neededByNodes(draft, network) });
 }
 
 function neededByNodes(view: View, network: Network): number {
@@ -35,7 +35,7 @@ export function isUnplaced(task: Task): boolean {
 }
 
 /** An overlay's free addresses, as one write of the scheduler knows them. */
-interface Room {
+interface Supply {
   /** The nodes that will take one at the end of the write. */
   readonly arriving: Set<string>;
   /** At least so many are free. */
@@ -45,10 +45,10 @@ interface Room {
 }
 
 /** Tells the scheduler which nodes can join a task's overlays. It is valid for one write. */
-export class NodeRoom {
+export class FreeAddresses {
   readonly #draft: Draft;
   /** By network id. */
-  readonly #rooms = new Map<string, Room>();
+  readonly #supplies = new Map<string, Supply>();
 
   constructor(draft: Draft) {
     this.#draft = draft;
@@ -67,34 +67,34 @@ export class NodeRoom {
 
   /** Notes that the node has got the task. */
   admit(task: Task, node: Node): void {
-    for (const { id } of this.#overlaysNewTo(node, task)) this.#roomOf(id).arriving.add(node.id);
+    for (const { id } of this.#overlaysNewTo(node, task)) this.#supplyOf(id).arriving.add(node.id);
   }
 
   #overlaysNewTo(node: Node, task: Task): readonly Network[] {
     const current = this.#draft.get("node", node.id) ?? node;
     return task.networks
       .flatMap(({ network }) => (network !== undefined && isOverlay(network) ? network.id : []))
-      .filter((id) => !hasAddressOn(current, id) && !this.#roomOf(id).arriving.has(node.id))
+      .filter((id) => !hasAddressOn(current, id) && !this.#supplyOf(id).arriving.has(node.id))
       .flatMap((id) => this.#draft.get("network", id) ?? []);
   }
 
-  #roomOf(networkId: string): Room {
-    return valueFor(this.#rooms, networkId, () => ({ arriving: new Set(), free: 0 }));
+  #supplyOf(networkId: string): Supply {
+    return valueFor(this.#supplies, networkId, () => ({ arriving: new Set(), free: 0 }));
   }
 
   #shortageOf(network: Network): string | undefined {
-    const room = this.#roomOf(network.id);
-    const count = room.arriving.size + 1;
-    if (room.free >= count || room.shortage !== undefined) return room.shortage;
+    const supply = this.#supplyOf(network.id);
+    const count = supply.arriving.size + 1;
+    if (supply.free >= count || supply.shortage !== undefined) return supply.shortage;
 
     const pointers = new AddressPointers();
     try {
-      makeRoom(this.#draft, network, { pointers, count });
-      room.free = countFree(this.#draft, latest(this.#draft, network), { pointers, atMost: 2 * count });
+      growUntilFree(this.#draft, network, { pointers, count });
+      supply.free = countFree(this.#draft, latest(this.#draft, network), { pointers, atMost: 2 * count });
     } catch (error) {
       if (!hasCode(error, "exhausted")) throw error;
-      room.shortage = messageOf(error);
+      supply.shortage = messageOf(error);
     }
-    return room.shortage;
+    return supply.shortage;
   }
 }
