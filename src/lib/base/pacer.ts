@@ -20,4 +20,25 @@ export class Pacer {
     this.#work = 0;
     await nextTurn();
   }
+
+  /** Converts the items in order. Each is one unit of work. */
+  async map<T, Result>(items: Iterable<T>, convert: (item: T) => Result): Promise<Result[]> {
+    const results: Result[] = [];
+    for (const item of items) {
+      results.push(convert(item));
+      await this.spent();
+    }
+    return results;
+  }
+}
+
+/** Lets work that arrives together begin one by one, each in its own turn of the event loop. */
+export class Turns {
+  #last: Promise<void> = Promise.resolve();
+
+  /** Resolves in the turn after that of the caller before. */
+  next(): Promise<void> {
+    this.#last = this.#last.then(() => nextTurn());
+    return this.#last;
+  }
 }
