@@ -51,7 +51,8 @@ export function sandboxRequest(
 export function userLabelsOf({ name, spec }: Pick<ContainerRecord, "name" | "spec">): Readonly<Record<string, string>> {
   const { labels, userLabels } = spec;
   if (userLabels === undefined) return confirmedByName(name, labels);
-  return Object.fromEntries(Object.entries(labels).filter(([label]) => userLabels.includes(label)));
+  const counting = new Set(userLabels);
+  return Object.fromEntries(Object.entries(labels).filter(([label]) => counting.has(label)));
 }
 
 /** Whether the container's processes may change links, addresses and routes of their namespace. */

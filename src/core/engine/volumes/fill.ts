@@ -6,7 +6,7 @@ import { EngineError, hasCode, messageOf } from "../../../lib/base/errors.ts";
 import { pathExists } from "../../../lib/base/missing.ts";
 import { startHelper } from "../files/process.ts";
 import { unmountSubpaths } from "../files/subpath.ts";
-import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
+import { layersOf, locate, type SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { UserPath } from "../user-paths/user-path.ts";
 import { volumesRoot } from "./directories.ts";
 import { mountVolumeSubpath } from "./subpath-mount.ts";
@@ -62,7 +62,10 @@ async function fillDirectory(
 ): Promise<void> {
   const files = new UserPath(path, volumesRoot(volume));
   const isEmpty = await files.isEmptyDirectory(signal);
-  if (!isEmpty && !pathExists(mark)) return;
+  const isBegun = pathExists(mark);
+  if (!isEmpty && !isBegun) return;
+  // Most images have nothing there, and a helper is a process.
+  if (!isBegun && locate(layersOf(rootfs), destination) === undefined) return;
   await mkdir(scratch, { recursive: true, mode: 0o700 });
   await writeDurably(mark);
   crashPoint("volume.fill-begun");

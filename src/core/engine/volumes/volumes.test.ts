@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cp, mkdtemp, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, mkdtempDisposable, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -255,5 +255,16 @@ test("an adopted volume outlives its container, and loses the label by which pru
       (await volumes.list()).map(({ name, labels }) => [name, labels]),
       [["data-0", {}]],
     );
+  });
+});
+
+test("no helper is started to fill a volume at a path that the image does not have", async () => {
+  await using layer = await mkdtempDisposable(join(tmpdir(), "weft-layer-"));
+  await withVolumes(async (volumes) => {
+    await volumes.create({ ...unnamed, name: "data" });
+    const rootfs = [{ type: "bind", source: layer.path, options: [] }];
+    const scratch = join(layer.path, "scratch");
+    await volumes.fill("data", { rootfs, destination: "/data", subpath: "", scratch, mountDirectory: scratch });
+    assert.deepEqual(await readdir(layer.path), [], "a helper has made its directory");
   });
 });
