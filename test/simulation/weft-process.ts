@@ -106,6 +106,7 @@ export class WeftProcess {
       removeRedirect: (redirect) => real.removeRedirect(redirect),
       redirectsFrom: (linkIndex) => real.redirectsFrom(linkIndex),
       setReturns: (from, links) => real.setReturns(from, links),
+      addReturns: (from, link) => real.addReturns(from, link),
       linkIndex: (ns, name) => real.linkIndex(ns, name),
       sendFrames: (ns, linkIndex, frames) => withReal(() => real.sendFrames(ns, linkIndex, frames), undefined),
       announce: (ns, link, ip, mac) => withReal(() => real.announce(ns, link, ip, mac), undefined),

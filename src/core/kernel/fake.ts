@@ -321,6 +321,8 @@ class InMemoryKernel implements FakeKernel {
 
   setReturns(): void {}
 
+  addReturns(): void {}
+
   redirectsFrom(): readonly [] {
     return [];
   }

@@ -164,6 +164,8 @@ export interface Kernel {
    * @throws {KernelError}
    */
   setReturns(from: number, links: readonly LinkInfo[]): void;
+  /** Adds a link that the last `setReturns` did not have. Other links are not read. @throws {KernelError} */
+  addReturns(from: number, link: Pick<LinkInfo, "index" | "name">): void;
 }
 
 export interface OutgoingDatagram {

@@ -58,7 +58,7 @@ import type { KernelProbes } from "./probes/model.ts";
 import { sendPings } from "./probes/pings.ts";
 import { readQueueCounters } from "./probes/queue.ts";
 import { Reconciler } from "./reconciler.ts";
-import { ensureRedirect, redirectsFrom, removeRedirect, setReturns } from "./redirects.ts";
+import { addReturns, ensureRedirect, redirectsFrom, removeRedirect, setReturns } from "./redirects.ts";
 import { observeSecurityAssociations } from "./security/observe.ts";
 import { findSecurityProblem } from "./security/probe.ts";
 import { openIfAble, sweepSecurity } from "./security/sweep.ts";
@@ -372,6 +372,10 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   setReturns(from: number, links: readonly LinkInfo[]): void {
     setReturns(this.#namespaces.get("host").route(), from, links);
+  }
+
+  addReturns(from: number, link: Pick<LinkInfo, "index" | "name">): void {
+    addReturns(this.#namespaces.get("host").route(), from, link);
   }
 
   sendFrames(ns: Netns, linkIndex: number, frames: Iterable<Uint8Array>): void {

@@ -13,6 +13,7 @@ import {
   newIngressQdisc,
   newRedirect,
   newReturns,
+  returnsPerLink,
 } from "./netlink/tc.ts";
 
 export function ensureRedirect(socket: NetlinkSocket, redirect: Redirect, matches: readonly FrameMatch[]): void {
@@ -34,11 +35,16 @@ export function setReturns(socket: NetlinkSocket, from: number, links: readonly 
   const stale = Map.groupBy(found, ({ to }) => to);
 
   for (const link of links) {
-    const filters = newReturns(from, link);
-    if (stale.get(link.index)?.length === filters.length) stale.delete(link.index);
-    else for (const filter of filters) socket.request("add a tc filter (modules cls_u32 and act_mirred)", filter);
+    if (stale.get(link.index)?.length === returnsPerLink) stale.delete(link.index);
+    else addReturns(socket, from, link);
   }
   for (const { handle } of [...stale.values()].flat()) socket.request("remove a tc filter", deleteReturn(from, handle));
+}
+
+export function addReturns(socket: NetlinkSocket, from: number, link: Pick<LinkInfo, "index" | "name">): void {
+  for (const filter of newReturns(from, link)) {
+    socket.request("add a tc filter (modules cls_u32 and act_mirred)", filter);
+  }
 }
 
 /** The qdisc stays, because other programs may have filters in it. */

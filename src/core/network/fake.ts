@@ -146,6 +146,7 @@ function withSockets(kernel: Kernel, openSocket: Kernel["openSocket"] = () => op
     removeRedirect: (redirect) => kernel.removeRedirect(redirect),
     redirectsFrom: (linkIndex) => kernel.redirectsFrom(linkIndex),
     setReturns: (from, links) => kernel.setReturns(from, links),
+    addReturns: (from, link) => kernel.addReturns(from, link),
     linkIndex: (ns, name) => kernel.linkIndex(ns, name),
     sendFrames: (ns, linkIndex, frames) => kernel.sendFrames(ns, linkIndex, frames),
     announce: (ns, link, ip, mac) => kernel.announce(ns, link, ip, mac),

@@ -92,6 +92,8 @@ export function returnAddress(linkIndex: number): MacAddress {
   return macFromBytes(bytes);
 }
 
+export const returnsPerLink = 2;
+
 /** The filters that make frames arrive at a link: one for packets that came in there, and one for its `returnAddress`. */
 export function newReturns(from: number, { index, name }: Pick<LinkInfo, "index" | "name">): readonly MessageBuilder[] {
   // struct tc_u32_sel has its flags and the number of keys in the first word. A key is: mask, value, offset, unused.

@@ -5,12 +5,28 @@ import type { Kernel, LinkInfo } from "../../kernel/mod.ts";
 import { entryLink, exitLink } from "./obey-input.ts";
 
 interface AdmittedReturnsDeps {
-  readonly kernel: Pick<Kernel, "links" | "setReturns" | "watchAddresses">;
+  readonly kernel: Pick<Kernel, "links" | "linkIndex" | "setReturns" | "addReturns" | "watchAddresses">;
+  /** The names of Weft's bridges. */
+  readonly bridges: () => readonly string[];
   readonly clock: Clock;
   readonly log: Log;
 }
 
 const key = "returns";
+
+/**
+ * A listing of so many links is the fair price of one change of a bridge. A larger one serves for several changes, and
+ * meanwhile the returns of removed bridges stay, which match no packet.
+ */
+const linksPerChange = 32;
+
+/** The last listing of all links, with the bridges that were added since. */
+interface Listing {
+  readonly entryIndex: number;
+  readonly indexes: Set<number>;
+  readonly bridges: ReadonlySet<string>;
+  readonly changesLeft: number;
+}
 
 /**
  * Leads the copies of obey-input.ts back to the interfaces where their originals came in. The operator's rules for
@@ -21,6 +37,7 @@ export class AdmittedReturns implements AsyncDisposable {
   readonly #loop: KeyedLoop<string>;
   readonly #watches = new DisposableStack();
   #isStarted = false;
+  #listing: Listing | undefined;
 
   constructor(deps: AdmittedReturnsDeps) {
     this.#deps = deps;
@@ -40,7 +57,11 @@ export class AdmittedReturns implements AsyncDisposable {
   /** A failure is logged and tried again. */
   start(): Promise<void> {
     this.#isStarted = true;
-    this.#watches.use(this.#deps.kernel.watchAddresses("host", () => this.#loop.mark([key])));
+    const onChange = () => {
+      this.#listing = undefined;
+      this.#loop.mark([key]);
+    };
+    this.#watches.use(this.#deps.kernel.watchAddresses("host", onChange));
     return this.update();
   }
 
@@ -57,11 +78,41 @@ export class AdmittedReturns implements AsyncDisposable {
   }
 
   #apply(): void {
-    const { kernel } = this.#deps;
+    const last = this.#listing;
+    // After a failure, the next attempt lists all links.
+    this.#listing = undefined;
+    this.#listing = last !== undefined && last.changesLeft > 0 ? this.#addNewBridges(last) : this.#setAll();
+  }
+
+  #setAll(): Listing {
+    const { kernel, bridges } = this.#deps;
     const links = kernel.links("host");
     const entry = links.find(({ name }) => name === entryLink);
     if (entry === undefined) throw new Error(`the interface ${entryLink} is missing`);
     kernel.setReturns(entry.index, links.filter(canReceive));
+
+    return {
+      entryIndex: entry.index,
+      indexes: new Set(links.map(({ index }) => index)),
+      bridges: new Set(bridges()).intersection(new Set(links.map(({ name }) => name))),
+      changesLeft: Math.floor(links.length / linksPerChange),
+    };
+  }
+
+  #addNewBridges({ entryIndex, indexes, bridges: known, changesLeft }: Listing): Listing {
+    const { kernel } = this.#deps;
+    const bridges = new Set(this.#deps.bridges());
+    for (const name of bridges.difference(known)) {
+      const index = kernel.linkIndex("host", name);
+      if (index === undefined) {
+        // Its network is still being created.
+        bridges.delete(name);
+      } else if (!indexes.has(index)) {
+        kernel.addReturns(entryIndex, { index, name });
+        indexes.add(index);
+      }
+    }
+    return { entryIndex, indexes, bridges, changesLeft: changesLeft - 1 };
   }
 }
 

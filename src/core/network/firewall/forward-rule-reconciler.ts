@@ -77,7 +77,7 @@ export class ForwardRuleReconciler implements AsyncDisposable {
     const { chains, bridges } = this.#options;
     return this.#zoneTurn.run("", async () => {
       const current = bridges();
-      const removed = this.#admitted.filter((name) => !current.includes(name));
+      const removed = [...new Set(this.#admitted).difference(new Set(current))];
       this.#admitted = current;
       return await admitBridges(chains, { current, removed }, signal);
     });
