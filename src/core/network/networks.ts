@@ -389,8 +389,9 @@ export class HostNetworks implements Networks {
     refuseOutsideManager(spec, swarm());
     local.refuseSameName(spec.name);
     // Each node uses its own configuration network of that name. This node must have one too.
-    withConfigFrom(spec, known.all());
-    if (spec.driver === "overlay") driver("overlay").check(spec, known.all());
+    const networks = known.all();
+    withConfigFrom(spec, networks);
+    if (spec.driver === "overlay") driver("overlay").check(spec, networks);
     else refuseDriverInSwarm(spec);
     if (wantsManagedAddresses(spec)) this.#checkManagedLan(spec);
     return swarm().create(spec, signal);

@@ -44,5 +44,7 @@ test("a swarm's network is found by its id without a list of all", () => {
   const catalogue = { network: () => undefined } as unknown as Catalogue;
   const find = (id: string) => (id === overlay.id ? overlay : undefined);
   const swarm = { role: "manager", find, list: () => assert.fail("listed") } as unknown as SwarmNetworks;
-  assert.equal(new KnownNetworks(catalogue, () => swarm).find("zcloth"), overlay);
+  const known = new KnownNetworks(catalogue, () => swarm);
+  assert.equal(known.find("zcloth"), overlay);
+  assert.equal(known.findInSwarm("zcloth"), overlay);
 });

@@ -15,14 +15,14 @@ export class KnownNetworks {
   }
 
   all(): readonly Network[] {
-    return [...this.#present(this.#catalogue.networks()), ...this.#elsewhere()];
+    return [...this.#present(this.#catalogue.networks()), ...this.#notInstalled(this.#swarm().list())];
   }
 
   named(name: string): readonly Network[] {
-    return [
-      ...this.#present(this.#catalogue.named(name)),
-      ...this.#elsewhere().filter(({ spec }) => spec.name === name),
-    ];
+    const inCluster = this.#swarm()
+      .list()
+      .filter(({ spec }) => spec.name === name);
+    return [...this.#present(this.#catalogue.named(name)), ...this.#notInstalled(inCluster)];
   }
 
   /** On a worker, the attachable overlays that nothing uses here. A network of this host hides one of the same name. */
@@ -68,6 +68,10 @@ export class KnownNetworks {
 
   /** Like `find`, but only for the swarm's networks, including the predefined ones. */
   findInSwarm(term: string): Network {
+    // A stored service names each of its networks by the id.
+    const byId = this.#inCluster(term);
+    if (byId !== undefined && isOfSwarm(byId)) return this.#catalogue.network(term) ?? byId;
+
     const predefined = this.#swarm().predefined();
     const localIds = this.localIdsOfPredefined();
     const withLocalId = (network: Network) => ({ ...network, id: localIds.get(network.id) ?? network.id });
@@ -82,9 +86,9 @@ export class KnownNetworks {
   #present(networks: readonly Network[]): readonly Network[] {
     const swarm = this.#swarm();
     if (swarm.role !== "manager" || !networks.some(isOfSwarm)) return networks;
-    const ids = new Set(swarm.list().map(({ id }) => id));
-    if (ids.size === 0 && swarm.predefined().length === 0) return networks;
-    return networks.filter((network) => !isOfSwarm(network) || ids.has(network.id));
+    const present = networks.filter((network) => !isOfSwarm(network) || this.#inCluster(network.id) !== undefined);
+    const isUnread = present.length < networks.length && swarm.predefined().length + swarm.list().length === 0;
+    return isUnread ? networks : present;
   }
 
   #inCluster(networkId: string): Network | undefined {
@@ -92,9 +96,7 @@ export class KnownNetworks {
     return swarm.find === undefined ? swarm.list().find(({ id }) => id === networkId) : swarm.find(networkId);
   }
 
-  #elsewhere(): readonly Network[] {
-    return this.#swarm()
-      .list()
-      .filter((network) => this.#catalogue.network(network.id) === undefined);
+  #notInstalled(networks: readonly Network[]): readonly Network[] {
+    return networks.filter((network) => this.#catalogue.network(network.id) === undefined);
   }
 }

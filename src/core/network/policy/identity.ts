@@ -1,5 +1,6 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import * as z from "zod";
+import { valueFor } from "../../../lib/base/groups.ts";
 import { type Identity, type Owner, type Workload, workloadSchema } from "../owner.ts";
 import type { ServicePort } from "../service-port.ts";
 import { closedLabels, isEnforcedOn, type Labels, policyLabelsIn } from "./labels.ts";
@@ -50,13 +51,18 @@ export const stackLabel = "com.docker.stack.namespace";
 const composeLabels = { project: "com.docker.compose.project", service: "com.docker.compose.service" } as const;
 
 export function labelDigest(key: string, value: string): string {
-  return createHash("sha256").update(`${key}=${value}`).digest().subarray(0, 6).toString("base64");
+  return hash("sha256", `${key}=${value}`, "base64").slice(0, 8);
 }
 
+/** Labels never change, and each change of their object asks many times. */
+const digestsByLabels = new WeakMap<Labels, readonly string[]>();
+
 export function labelDigests(labels: Labels): readonly string[] {
-  return Object.entries(labels)
-    .map(([key, value]) => labelDigest(key, value))
-    .sort();
+  return valueFor(digestsByLabels, labels, () =>
+    Object.entries(labels)
+      .map(([key, value]) => labelDigest(key, value))
+      .sort(),
+  );
 }
 
 /** The stack or compose project of a service, container or network. */

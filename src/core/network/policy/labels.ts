@@ -1,4 +1,5 @@
 import { EngineError } from "../../../lib/base/errors.ts";
+import { valueFor } from "../../../lib/base/groups.ts";
 import { whyInvalid } from "../../../lib/base/labels/mistakes.ts";
 import { labelNamesOf, readLabel } from "../../../lib/base/labels/read.ts";
 import { type LabelName, labelTable } from "../../../lib/base/labels/table.ts";
@@ -40,8 +41,12 @@ function isNear(label: string): boolean {
   return !/^weft\.(port|ip|slot-ip|http)\./.test(label) && nearestName(label, names) !== undefined;
 }
 
+const policyLabelsByLabels = new WeakMap<Labels, Labels>();
+
 export function policyLabelsIn(labels: Labels): Labels {
-  return Object.fromEntries(Object.entries(labels).filter(([label]) => isPolicyLabel(label)));
+  return valueFor(policyLabelsByLabels, labels, () =>
+    Object.fromEntries(Object.entries(labels).filter(([label]) => isPolicyLabel(label))),
+  );
 }
 
 /** Whether the labels have rules, or ask for flows to be recorded. */
