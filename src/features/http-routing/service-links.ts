@@ -43,7 +43,7 @@ export function namesProvided(before: Service | undefined, after: Service | unde
   const labelsOf = (service: Service | undefined) => service?.spec?.annotations?.labels ?? {};
   const [old, next] = [labelsOf(before), labelsOf(after)];
   // Any label may decide whether Traefik's constraints let the others count.
-  const isSame = JSON.stringify(old) === JSON.stringify(next);
+  const isSame = old === next || JSON.stringify(old) === JSON.stringify(next);
   return [
     ...(isSame ? [] : [...traefikLinks(old).provided, ...traefikLinks(next).provided]),
     ...swarmLinks(before, after),

@@ -1,5 +1,6 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { messageOf } from "../../lib/base/errors.ts";
+import { valueFor } from "../../lib/base/groups.ts";
 import { internalErrorPrefix } from "../../lib/base/isolate.ts";
 import { readLabel } from "../../lib/base/labels/read.ts";
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
@@ -58,14 +59,20 @@ export interface NamedSecret {
   readonly labels: Readonly<Record<string, string>>;
 }
 
+/** Objects never change, and each change of one service asks about all others. */
+const serviceDialects = new WeakMap<Service, { readonly hasDocker: boolean; readonly hasTraefik: boolean }>();
+
 /**
  * Whether the service's labels request a route. Cheap.
  * @param proxies the settings of all sets of proxies. Without them, labels that only some sets read count as well.
  */
 export function isRouted(service: Service, proxies?: readonly ProxySettings[]): boolean {
-  const labels = service.spec?.annotations?.labels ?? {};
+  const dialects = valueFor(serviceDialects, service, () => {
+    const labels = service.spec?.annotations?.labels ?? {};
+    return { hasDocker: hasDockerLabels(labels), hasTraefik: hasTraefik(labels) };
+  });
   const readsTraefik = proxies === undefined || proxies.some((one) => one.readsTraefik);
-  return hasDockerLabels(labels) || (readsTraefik && hasTraefik(labels));
+  return dialects.hasDocker || (readsTraefik && dialects.hasTraefik);
 }
 
 /** Whether the service's labels name secrets, so that the service has to be read again when secrets change. Cheap. */

@@ -51,8 +51,9 @@ export async function serviceWarnings(
   const workload = workloadOfService(after, () => undefined);
   const services = await sources.swarm.control().services();
   // A new one-off service is compared with the service that it stands for.
-  const former =
-    before ?? services.find(({ id, spec }) => id !== after.id && spec?.annotations?.name === workload.identity.name);
+  const { name } = workload.identity;
+  const standsIn = before === undefined && name !== after.spec?.annotations?.name;
+  const former = standsIn ? services.find(({ spec }) => spec?.annotations?.name === name) : before;
   return [
     ...(former === undefined ? [] : await openingsOf(sources, { before: former, after })),
     ...(await mistakesOf(sources, workload)).map(({ text }) => text),

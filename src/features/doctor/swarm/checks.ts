@@ -1,4 +1,5 @@
 import { messageOf } from "../../../lib/base/errors.ts";
+import { Turns } from "../../../lib/base/pacer.ts";
 import { backupsCheck } from "./backups.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
 import { dataCheck } from "./data.ts";
@@ -52,8 +53,11 @@ export async function examineSwarm(
   const wanted = checks.filter(({ runsOnAnyHost }) => controlAvailable || (runsOnAnyHost && sources.measures));
   // Without a leader nobody updates the records.
   if (isLeaderless) return wanted.map(({ name }) => ({ name, result: { untested: "the swarm has no leader" } }));
+  // Most checks read all services or tasks.
+  const turns = new Turns();
   return await Promise.all(
     wanted.map(async ({ name, examine }) => {
+      await turns.next();
       try {
         return { name, result: await examine(sources, signal) };
       } catch (error) {

@@ -55,6 +55,7 @@ export function servicesAt(
   side: keyof ServiceEdit,
   { services, edits }: { readonly services: readonly Service[]; readonly edits: readonly ServiceEdit[] },
 ): readonly Service[] {
+  if (edits.length === 0) return services;
   const all = new Map<string | undefined, Service | undefined>(services.map((one) => [one.id, one]));
   for (const edit of edits) all.set((edit.before ?? edit.after)?.id, edit[side]);
   return [...all.values()].filter((one) => one !== undefined);
