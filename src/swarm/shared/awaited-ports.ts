@@ -21,8 +21,12 @@ export function awaitedPortsOf({ spec, jobStatus }: Service, tasks: readonly Tas
   if (hasLabel || hasOwnHealthCheck(spec) || jobStatus !== undefined) return [];
 
   const listening = tasks.filter((task) => stateOf(task) === TaskState.RUNNING && isListening(task));
-  const isServed = listening.some(({ desiredState }) => desiredState === TaskState.RUNNING);
-  return isServed ? sharedPortsOf(listening).slice(0, maxLearntPorts) : [];
+  return listening.some(isServing) ? sharedPortsOf(listening).slice(0, maxLearntPorts) : [];
+}
+
+/** Whether the task listens, and is meant to go on. */
+export function isServing(task: Task): boolean {
+  return task.desiredState === TaskState.RUNNING && stateOf(task) === TaskState.RUNNING && isListening(task);
 }
 
 /**

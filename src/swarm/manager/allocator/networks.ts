@@ -1,8 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import { type DefaultPool, globalDefaultPools, ipam, ulaPool } from "../../../core/network/ipam/mod.ts";
 import { wantsManagedAddresses } from "../../../core/network/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { valueFor } from "../../../lib/base/groups.ts";
 import {
   type Cidr,
   familyOf,
@@ -82,7 +84,7 @@ export function allocateNetwork(network: Network, context: NetworkContext): Netw
       ipam: create(IPAMOptionsSchema, { driver: create(DriverSchema) }),
     };
   }
-  const taken = context.others.flatMap((other) => other.ipam?.configs ?? []).map((config) => parseCidr(config.subnet));
+  const taken = context.others.flatMap((other) => holdingsOf(other).subnets);
   const configs: IPAMConfig[] = [];
   for (const wanted of wantedConfigs(network)) {
     const subnet = chooseSubnet(wanted, taken, context);
@@ -107,6 +109,16 @@ export function allocateNetwork(network: Network, context: NetworkContext): Netw
       configs,
     }),
   };
+}
+
+/** Networks never change, and each new one is compared with all others. */
+const holdings = new WeakMap<Network, { readonly subnets: readonly Cidr[]; readonly vnis: readonly number[] }>();
+
+function holdingsOf(network: Network) {
+  return valueFor(holdings, network, () => ({
+    subnets: (network.ipam?.configs ?? []).map(({ subnet }) => parseCidr(subnet)),
+    vnis: vnisOf(network),
+  }));
 }
 
 function wantedConfigs(network: Network): readonly IPAMConfig[] {
@@ -151,7 +163,7 @@ export function withGateway(wanted: IPAMConfig, subnet: Cidr): IPAMConfig {
 
 /** Keeps requested ids. Otherwise continues after the highest in use, and uses the lowest free ones at the end. */
 function chooseVnis(wanted: string | undefined, count: number, others: readonly Network[]): readonly number[] {
-  const taken = new Set(others.flatMap(vnisOf));
+  const taken = new Set(others.flatMap((other) => holdingsOf(other).vnis));
   if (wanted !== undefined && wanted !== "") {
     const vnis = wanted.split(",").map((text) => Number(text.trim()));
     const bad = vnis.find((vni) => !Number.isInteger(vni) || vni < 0 || vni > lastVni);

@@ -9,7 +9,7 @@ import {
 } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec, TaskSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import type { Draft, View } from "../../shared/state/objects.ts";
+import type { ClaimsView, Draft, View } from "../../shared/state/objects.ts";
 import { isLive } from "../../shared/state/tasks.ts";
 import type { VersionReport } from "../../shared/swarm.ts";
 import { annotated, checkName, checkSize } from "./data-writes.ts";
@@ -97,7 +97,7 @@ function updatedTo(service: Service, spec: ServiceSpec): Service {
 }
 
 function freeName(
-  view: View,
+  view: ClaimsView,
   kind: DataKind,
   { name, version }: { readonly name: string; readonly version: number },
 ): string {

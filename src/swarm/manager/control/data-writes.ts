@@ -1,6 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
+import { valueFor } from "../../../lib/base/groups.ts";
 import { nearestName } from "../../../lib/base/nearest-name.ts";
 import { type Config, ConfigSchema, type Secret, SecretSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ConfigSpec, SecretSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
@@ -68,9 +70,14 @@ export function removeData(draft: Draft, kind: DataKind, id: string): void {
   draft.delete(kind, id);
 }
 
+/** Secrets never change, and features list them often. */
+const shownSecrets = new WeakMap<Secret, Secret>();
+
 /** A secret without its data. */
 export function withoutData(secret: Secret): Secret {
-  return secret.spec === undefined ? secret : { ...secret, spec: { ...secret.spec, data: new Uint8Array() } };
+  const { spec } = secret;
+  if (spec === undefined) return secret;
+  return valueFor(shownSecrets, secret, () => ({ ...secret, spec: { ...spec, data: new Uint8Array() } }));
 }
 
 export function checkName(name: string): void {

@@ -1,7 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { EngineError } from "../../../lib/base/errors.ts";
+import { nameClaim, type UniquelyNamedKind } from "../../shared/state/claims.ts";
 import type { Kind, Objects } from "../../shared/state/object-records.ts";
-import type { View } from "../../shared/state/objects.ts";
+import type { ClaimsView, View } from "../../shared/state/objects.ts";
 import { taskName } from "../../shared/state/tasks.ts";
 
 /** Finds objects by id, name or the beginning of an id. */
@@ -32,7 +34,6 @@ export function nameOf(object: Objects[NamedKind]): string {
 }
 
 /** Whether another object of this kind has the name, ignoring case. */
-export function isNameTaken(view: View, kind: NamedKind, name: string): boolean {
-  const lower = name.toLowerCase();
-  return view.list(kind).some((object) => nameOf(object).toLowerCase() === lower);
+export function isNameTaken(view: ClaimsView, kind: UniquelyNamedKind, name: string): boolean {
+  return view.isClaimed(nameClaim(kind, name));
 }

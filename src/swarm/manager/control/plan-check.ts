@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { ConnectError } from "@connectrpc/connect";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { Pacer } from "../../../lib/base/pacer.ts";
 import { NetworkSchema, type Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { Features } from "../../shared/feature.ts";
 import type { Draft } from "../../shared/state/objects.ts";
@@ -9,14 +10,25 @@ import { constraintProblemOf } from "./constraint-changes.ts";
 import { nameOf } from "./lookups.ts";
 import { createService, removeService, updateService } from "./service-writes.ts";
 
-/** Makes a plan's writes in a draft that the caller discards. @returns the refusals, by the services' names. */
-export function checkPlan(
+const servicesPerTurn = 4;
+
+/**
+ * Makes a plan's writes in a draft that the caller discards. Others may write meanwhile, as they may during the
+ * deployment itself.
+ * @returns the refusals, by the services' names.
+ */
+export async function checkPlan(
   draft: Draft,
   { removed, networks, services }: ServicePlan,
   features: Features,
-): ReadonlyMap<string, string> {
+): Promise<ReadonlyMap<string, string>> {
+  const pacer = new Pacer(servicesPerTurn);
   const existing = new Map(draft.list("service").map((service) => [nameOf(service), service]));
-  for (const [name, { id }] of existing) if (removed.includes(name)) removeService(draft, id, features);
+  for (const [name, { id }] of existing) {
+    if (!removed.includes(name) || draft.get("service", id) === undefined) continue;
+    removeService(draft, id, features);
+    await pacer.spent();
+  }
   for (const [index, annotations] of networks.entries()) {
     draft.put(
       "network",
@@ -38,6 +50,7 @@ export function checkPlan(
       if (!(error instanceof ConnectError || error instanceof EngineError)) throw error;
       refusals.set(name, error instanceof ConnectError ? error.rawMessage : error.message);
     }
+    await pacer.spent();
   }
   return refusals;
 }

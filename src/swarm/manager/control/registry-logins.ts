@@ -54,7 +54,7 @@ function loginFor(view: ClaimsView, registry: string): SecretObject | undefined 
 }
 
 /** The name of the login's secret, as `docker secret ls` shows it. The registry itself is in a label. */
-function nameFor(view: View, registry: string): string {
+function nameFor(view: ClaimsView, registry: string): string {
   const name = `weft-registry-${registry.replace(/[^a-z0-9.-]+/g, "-").replace(/^[^a-z0-9]+|[^a-z0-9]+$/g, "")}`;
   if (name.length <= maxNameLength && !isNameTaken(view, "secret", name)) return name;
   const digest = createHash("sha256").update(registry).digest("hex").slice(0, 12);

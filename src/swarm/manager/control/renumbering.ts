@@ -41,8 +41,10 @@ export class Renumbering implements Disposable {
   }
 
   start(): void {
-    const matters = (change: ObjectChange) =>
-      change.kind === "network" || (this.#hasWork && (change.kind === "service" || mayEndMembership(change)));
+    const matters = (change: ObjectChange) => {
+      if (this.#hasWork) return change.kind === "network" || change.kind === "service" || mayEndMembership(change);
+      return change.kind === "network" && change.after !== undefined && retiringSubnetsOf(change.after).length > 0;
+    };
     this.#running.use(
       this.#options.objects.changes.listen((changes) => {
         if (changes.some(matters)) this.#loop.trigger();

@@ -84,7 +84,7 @@ export class CopiedRecords implements ServiceRecords {
   }
 
   async checkPlan(plan: ServicePlan): Promise<ReadonlyMap<string, string>> {
-    return this.#objects.preview((draft) => checkPlan(draft, plan, this.#features));
+    return await this.#objects.preview((draft) => checkPlan(draft, plan, this.#features));
   }
 
   async registryAuthFor(image: string): Promise<SecretValue<string> | undefined> {

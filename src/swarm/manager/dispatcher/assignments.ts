@@ -1,4 +1,4 @@
-import { create, equals } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import {
   type Assignment,
   type AssignmentChange,
@@ -11,6 +11,7 @@ import type { NodeFeed } from "../../shared/feature.ts";
 import { withLimitedPortsApart } from "../../shared/limited-ports.ts";
 import { isForManagersOnly } from "../../shared/state/managers-only.ts";
 import type { ClaimsView, View } from "../../shared/state/objects.ts";
+import { isSameMessage } from "../../shared/state/same-message.ts";
 import { isLive, stateOf } from "../../shared/state/tasks.ts";
 import { withRegistryAuth } from "./registry-auth.ts";
 
@@ -165,7 +166,7 @@ function split(key: DependencyKey): readonly ["secret" | "config", string] {
 function hasChanged(before: Task, task: Task): boolean {
   if (before === task) return false;
   if (stateOf(task) === TaskState.ASSIGNED) return true;
-  return !equals(TaskSchema, withoutStatus(before), withoutStatus(task));
+  return !isSameMessage(TaskSchema, withoutStatus(before), withoutStatus(task));
 }
 
 function withoutStatus(task: Task): Task {

@@ -2,8 +2,9 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { type Cluster, type Service, type Task, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState, TaskStatusSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { awaitedPortsOf, mustListen } from "../../shared/awaited-ports.ts";
+import { mustListen } from "../../shared/awaited-ports.ts";
 import type { NewTask } from "./model.ts";
+import type { Siblings } from "./siblings.ts";
 
 /** A new task for the service's current spec, without addresses and mostly without a node. */
 export function newTask(
@@ -12,16 +13,15 @@ export function newTask(
     readonly id: string;
     readonly service: Service;
     readonly cluster: Cluster;
-    /** The tasks that the service has so far. One that stops first must already have that as its desired state. */
-    readonly tasks?: readonly Task[];
+    /** A task that stops first must already have that as its desired state. */
+    readonly siblings?: Siblings;
     readonly nowMs: number;
   },
 ): Task {
-  const { service, cluster, tasks = [], id, nowMs } = of;
+  const { service, cluster, siblings, id, nowMs } = of;
   const { spec } = service;
   const logDriver = spec?.task?.logDriver ?? cluster.spec?.taskDefaults?.logDriver;
   const iteration = service.jobStatus?.jobIteration;
-  const isInSlot = ({ slot, nodeId }: Task) => slot === wanted.slot && (slot !== 0n || nodeId === wanted.nodeId);
   return create(TaskSchema, {
     id,
     serviceId: service.id,
@@ -41,7 +41,7 @@ export function newTask(
     ...(service.specVersion === undefined ? {} : { specVersion: service.specVersion }),
     ...(logDriver === undefined ? {} : { logDriver }),
     ...(iteration === undefined ? {} : { jobIteration: iteration }),
-    weftAwaitedPorts: [...awaitedPortsOf(service, tasks)],
-    weftMustListen: mustListen(service, tasks.filter(isInSlot)),
+    weftAwaitedPorts: [...(siblings?.awaitedPorts() ?? [])],
+    weftMustListen: mustListen(service, siblings?.inSlot(wanted) ?? []),
   });
 }

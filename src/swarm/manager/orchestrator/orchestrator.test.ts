@@ -9,6 +9,7 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_UpdateOrder,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { DraftView } from "../../shared/state/draft.ts";
 import type { ObjectChange } from "../../shared/state/objects.ts";
 import { stateOf } from "../../shared/state/tasks.ts";
 import { slotKey } from "./slots.ts";
@@ -205,4 +206,15 @@ test("whatever happens to a service, it becomes what was requested", async () =>
     world.orchestrator[Symbol.dispose]();
   });
   await fc.assert(run, { numRuns: Number(process.env["RUNS"] ?? 60), seed: Number(process.env["SEED"] ?? 1) });
+});
+
+test("new tasks do not each read all others", async (t) => {
+  const readsFor = async (replicas: number) => {
+    const world = await ServiceWorld.open({ nodes: 1 });
+    const reads = t.mock.method(DraftView.prototype, "tasksOf");
+    await world.createService("web", { replicas });
+    reads.mock.restore();
+    return reads.mock.callCount();
+  };
+  assert.equal(await readsFor(200), await readsFor(20));
 });

@@ -32,6 +32,7 @@ import { planResourceRelease, planStandbyRelease } from "./resource-release.ts";
 import { RestartHistory } from "./restart-history.ts";
 import { planRuns } from "./schedules.ts";
 import { showFailure } from "./show-failure.ts";
+import { Siblings } from "./siblings.ts";
 import { isDown, isJob, isOpen, slotKey } from "./slots.ts";
 import { isFirstHere, reasonOf, stillAwaited } from "./start-order.ts";
 
@@ -47,6 +48,11 @@ interface OrchestratorOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+}
+
+interface TaskOrigin {
+  readonly service: Service;
+  readonly siblings: Siblings;
 }
 
 /**
@@ -346,11 +352,7 @@ export class Orchestrator implements Disposable {
         recheckMs = this.#nowMs() + retryMs;
         break;
       }
-      for (const [at, step] of plan.steps.entries()) {
-        // All steps for one slot belong into the same write.
-        if (draft.isFull && slotOf(step) !== slotOf(plan.steps[at - 1])) break;
-        this.#apply(draft, id, step);
-      }
+      this.#applyPlan(draft, id, plan);
     }
     this.#scheduleAt(id, recheckMs);
   }
@@ -399,12 +401,24 @@ export class Orchestrator implements Disposable {
     );
   }
 
-  #apply(draft: Draft, serviceId: string, step: Step): void {
-    const service = draft.get("service", serviceId);
+  /** Applies as many steps as the write can take. */
+  #applyPlan(draft: Draft, serviceId: string, { steps }: Plan): void {
+    let siblings: Siblings | undefined;
+    for (const [at, step] of steps.entries()) {
+      // All steps for one slot belong into the same write.
+      if (draft.isFull && slotOf(step) !== slotOf(steps[at - 1])) return;
+      const service = draft.get("service", serviceId);
+      if (step.kind !== "create") {
+        this.#apply(draft, service, step);
+      } else if (service !== undefined) {
+        siblings ??= new Siblings(draft, service);
+        this.#createTask(draft, { service, siblings }, step);
+      }
+    }
+  }
+
+  #apply(draft: Draft, service: Service | undefined, step: Exclude<Step, { kind: "create" }>): void {
     switch (step.kind) {
-      case "create":
-        if (service !== undefined) this.#createTask(draft, service, step);
-        return;
       case "desire":
         draft.put("task", { ...step.task, desiredState: step.state });
         return;
@@ -434,18 +448,17 @@ export class Orchestrator implements Disposable {
     }
   }
 
-  #createTask(draft: Draft, service: Service, step: Extract<Step, { kind: "create" }>): void {
+  #createTask(draft: Draft, { service, siblings }: TaskOrigin, step: Extract<Step, { kind: "create" }>): void {
     const [cluster] = draft.list("cluster");
     if (cluster === undefined) return;
 
     const id = newSwarmId(this.#options.random);
     const node = draft.get("node", step.nodeId);
-    const tasks = draft.tasksOf("service", service.id);
-    let task = newTask(step, { id, service, cluster, tasks, nowMs: this.#nowMs() });
+    let task = newTask(step, { id, service, cluster, siblings, nowMs: this.#nowMs() });
     if (this.#crashLoops.hasWorked(service)) task = { ...task, weftHasWorked: true };
     for (const feature of this.#options.features) task = feature.completeTask?.(task, node) ?? task;
 
-    if (this.#mustWait(draft, task, service)) task = { ...task, desiredState: TaskState.READY };
+    if (this.#mustWait(draft, task, { service, siblings })) task = { ...task, desiredState: TaskState.READY };
     draft.put("task", task);
   }
 
@@ -474,10 +487,9 @@ export class Orchestrator implements Disposable {
     });
   }
 
-  #mustWait(draft: Draft, task: Task, service: Service): boolean {
+  #mustWait(draft: Draft, task: Task, { service, siblings }: TaskOrigin): boolean {
     if (!("weft.start-after" in (service.spec?.annotations?.labels ?? {}))) return false;
-    const inSlot = draft.tasksOf("service", service.id).filter((other) => slotKey(other) === slotKey(task));
-    return isFirstHere(this.#memory, task, inSlot) && this.#waitsFor(draft, service) !== undefined;
+    return isFirstHere(this.#memory, task, siblings.inSlot(task)) && this.#waitsFor(draft, service) !== undefined;
   }
 
   #scheduleAt(id: string, atMs: number | undefined): void {

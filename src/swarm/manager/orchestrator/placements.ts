@@ -1,5 +1,6 @@
-import { create, equals } from "@bufbuild/protobuf";
-import { type Placement, PlacementSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { create } from "@bufbuild/protobuf";
+import { PlacementSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { isSameMessage } from "../../shared/state/same-message.ts";
 import { isDirty } from "./dirty.ts";
 import type { Plan, ServiceView, Step } from "./model.ts";
 import type { Slot } from "./slots.ts";
@@ -12,13 +13,11 @@ export function planPlacements(view: ServiceView, slots: readonly Slot[]): Plan 
   const steps = slots.flatMap(({ live }) =>
     live
       // This includes tasks of earlier specs that are still correct: a rollback returns to them.
-      .filter((task) => task.spec !== undefined && !isSame(task.spec.placement ?? none, placement))
+      .filter(
+        (task) => task.spec !== undefined && !isSameMessage(PlacementSchema, task.spec.placement ?? none, placement),
+      )
       .filter((task) => !isDirty(view, task))
       .map((task): Step => ({ kind: "place", task, placement })),
   );
   return { steps, recheckMs: undefined };
-}
-
-function isSame(a: Placement, b: Placement): boolean {
-  return a === b || equals(PlacementSchema, a, b);
 }

@@ -44,11 +44,8 @@ function planScale(
   replicas: number,
 ): Plan {
   const steps: Step[] = [];
-  const numbers = new Set(
-    byWorth(view, occupied)
-      .slice(0, replicas)
-      .map(({ number }) => number),
-  );
+  const kept = occupied.length <= replicas ? occupied : byWorth(view, occupied).slice(0, replicas);
+  const numbers = new Set(kept.map(({ number }) => number));
   for (let number = 1n; numbers.size < replicas; number++) {
     if (numbers.has(number)) continue;
     numbers.add(number);

@@ -1,8 +1,8 @@
-import { equals } from "@bufbuild/protobuf";
 import { type Task, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { VolumeClaim_Accepts } from "../../../lib/wire/gen/volumes_pb.ts";
 import type { Draft, View } from "../../shared/state/objects.ts";
+import { isSameMessage } from "../../shared/state/same-message.ts";
 import { claimOn } from "../../shared/volumes/claims.ts";
 import { needsBoundCopy, type VolumeUse, volumeUsesOf } from "../../shared/volumes/locations.ts";
 import { sharedVolumesOf } from "../../shared/volumes/mounts.ts";
@@ -12,7 +12,7 @@ import { isCurrent } from "../../shared/volumes/status.ts";
 export function updateClaims(draft: Draft, task: Task): void {
   if (!isCurrent(task)) return;
   const next = withClaims(draft, task);
-  if (!equals(TaskSchema, task, next)) draft.put("task", next);
+  if (!isSameMessage(TaskSchema, task, next)) draft.put("task", next);
 }
 
 /** Whether a kept volume of the task is on another node, or is being replaced by a backup. */

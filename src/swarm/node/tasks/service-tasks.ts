@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { create, equals } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import { withSignal } from "../../../lib/base/async.ts";
 import { Condition } from "../../../lib/base/condition.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
@@ -14,6 +14,7 @@ import {
 } from "../../../lib/wire/gen/swarm_dispatcher_pb.ts";
 import { type Task, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { type TaskStatus, TaskStatusSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { isSameMessage } from "../../shared/state/same-message.ts";
 import type { TaskNeeds } from "../../shared/swarm.ts";
 import { adoptContainers } from "./container-migration.ts";
 import { Dependencies } from "./dependencies.ts";
@@ -258,7 +259,7 @@ export class ServiceTasks {
     this.#reassigned.delete(task.id);
     if (known !== undefined) {
       // Each new session repeats all tasks.
-      const isChanged = !equals(TaskSchema, withoutProgress(known.task), withoutProgress(task));
+      const isChanged = !isSameMessage(TaskSchema, withoutProgress(known.task), withoutProgress(task));
       known.update(task);
       if (isChanged) await this.#save(task, known.status);
       return;

@@ -45,8 +45,17 @@ export function recordObjectOf(type: RecordObject["type"], stored: Secret | Conf
 }
 
 export async function listRecords<T>(control: ServiceControl, kind: RecordKind<T>): Promise<(RecordObject & T)[]> {
-  return (await (kind.type === "secret" ? control.secrets() : control.configs())).flatMap((stored) => {
-    const object = recordObjectOf(kind.type, stored);
+  return recordsAmong(await listRecordObjects(control, kind.type), kind);
+}
+
+/** All secrets or all configs, whether they are records or not. */
+export async function listRecordObjects(control: ServiceControl, type: RecordObject["type"]): Promise<RecordObject[]> {
+  const all = await (type === "secret" ? control.secrets() : control.configs());
+  return all.map((stored) => recordObjectOf(type, stored));
+}
+
+export function recordsAmong<T>(objects: readonly RecordObject[], kind: RecordKind<T>): (RecordObject & T)[] {
+  return objects.flatMap((object) => {
     const value = kind.parse(object);
     return value === undefined ? [] : [{ ...object, ...value }];
   });

@@ -1,6 +1,7 @@
 import { valueFor } from "../../../lib/base/groups.ts";
 import { tryParseCidr } from "../../../lib/base/ip.ts";
 import type {
+  Config,
   Network,
   NetworkAttachment,
   Node,
@@ -20,11 +21,11 @@ import { registryOf } from "./registries.ts";
 import { isFeatureAttachment, isIngress, isLive } from "./tasks.ts";
 
 /**
- * Something that stored objects hold: an address, a published port, or the use of a network. The store indexes the
+ * Something that stored objects hold: an address, a published port, a name, or the use of a network. The store indexes the
  * holders, so it takes one look-up to find out whether an address is free, and nothing can leak.
  */
 export type Claim =
-  `${"address" | "reserved" | "registry" | "ingress-port" | "host-port" | "network" | "node-network" | "feature-network" | "role"} ${string}`;
+  `${"address" | "reserved" | "registry" | "ingress-port" | "host-port" | "network" | "node-network" | "feature-network" | "role" | "name"} ${string}`;
 
 export function addressClaim(networkId: string, ip: string): Claim {
   return `address ${networkId} ${ip}`;
@@ -59,6 +60,13 @@ export function nodeNetworkClaim(nodeId: string, networkId: string): Claim {
   return `node-network ${nodeId} ${networkId}`;
 }
 
+/** The kinds of objects whose names must differ in more than case. */
+export type UniquelyNamedKind = "service" | "secret" | "config";
+
+export function nameClaim(kind: UniquelyNamedKind, name: string): Claim {
+  return `name ${kind} ${name.toLowerCase()}`;
+}
+
 /** The role of the ingress network. The network that has it holds it. */
 export const ingressClaim: Claim = "role ingress";
 
@@ -74,8 +82,11 @@ export function claimsOf<K extends Kind>(kind: K, object: Objects[K]): readonly 
       return isIngress(object as Network) ? [ingressClaim] : none;
     case "secret": {
       const registry = registryOf(object as Secret);
-      return registry === undefined ? none : [registryClaim(registry)];
+      const name = ownNameClaim("secret", object as Secret);
+      return registry === undefined ? [name] : [name, registryClaim(registry)];
     }
+    case "config":
+      return [ownNameClaim("config", object as Config)];
     default:
       return none;
   }
@@ -111,6 +122,7 @@ const serviceClaims = new WeakMap<Service, readonly Claim[]>();
 function claimsOfService(service: Service): readonly Claim[] {
   const ports = [...(service.spec?.endpoint?.ports ?? []), ...(service.endpoint?.ports ?? [])];
   return [
+    ownNameClaim("service", service),
     ...networksOfService(service).map(({ target }) => networkClaim(target)),
     ...virtualIpsOf(service).flatMap(({ networkId, addr }) => addressIn(networkId, addr)),
     ...new Set(ports.filter(({ publishedPort }) => publishedPort !== 0).map(portClaim)),
@@ -118,6 +130,10 @@ function claimsOfService(service: Service): readonly Claim[] {
       addresses.map((address) => reservedClaim(networkId, address)),
     ),
   ];
+}
+
+function ownNameClaim(kind: UniquelyNamedKind, { spec }: Service | Secret | Config): Claim {
+  return nameClaim(kind, spec?.annotations?.name ?? "");
 }
 
 function claimsOfTask(task: Task): readonly Claim[] {

@@ -1,6 +1,8 @@
 // The swarm's objects as readers see them, and as a write sees them before it is committed.
+
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
+import { valueFor } from "../../../lib/base/groups.ts";
 import { type Meta, MetaSchema, type Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { VersionSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { AddressQuarantine } from "./address-quarantine.ts";
@@ -84,6 +86,16 @@ export class Overlay {
   readonly claims = new ClaimIndex();
   /** About how many bytes the store gets. */
   bytes = 0;
+  /** The same edits. Reading them here builds no key. */
+  readonly #byKind = new Map<Kind, Map<string, EncodedEdit>>();
+
+  editOf(kind: Kind, id: string): EncodedEdit | undefined {
+    return this.#byKind.get(kind)?.get(id);
+  }
+
+  editsOf(kind: Kind): Iterable<EncodedEdit> {
+    return this.#byKind.get(kind)?.values() ?? [];
+  }
 
   get isFull(): boolean {
     return this.bytes >= fullWrite.bytes || this.edits.size >= fullWrite.records;
@@ -91,7 +103,7 @@ export class Overlay {
 
   /** The size after this edit. */
   bytesWith({ kind, id, bytes }: EncodedEdit): number {
-    return this.bytes + bytes - (this.edits.get(`${kind}/${id}`)?.bytes ?? 0);
+    return this.bytes + bytes - (this.editOf(kind, id)?.bytes ?? 0);
   }
 
   set(edit: EncodedEdit): void {
@@ -99,6 +111,7 @@ export class Overlay {
     const replaced = this.edits.get(key)?.after;
     this.bytes = this.bytesWith(edit);
     this.edits.set(key, edit);
+    valueFor(this.#byKind, edit.kind, () => new Map()).set(edit.id, edit);
     if (edit.kind === "task") this.tasks.put(undefined, edit.after as Task | undefined);
     this.claims.put(edit.kind, replaced, edit.after);
   }
@@ -136,13 +149,13 @@ export class DraftView implements Draft {
   }
 
   get<K extends Kind>(kind: K, id: string): Objects[K] | undefined {
-    const edit = this.own.edits.get(`${kind}/${id}`);
+    const edit = this.own.editOf(kind, id);
     return edit === undefined ? this.#before(kind, id) : (edit.after as Objects[K] | undefined);
   }
 
   list<K extends Kind>(kind: K): readonly Objects[K][] {
     const committed = this.#committed.tables[kind];
-    const edits = [...this.#earlier.edits.values(), ...this.own.edits.values()].filter((edit) => edit.kind === kind);
+    const edits = [...this.#earlier.editsOf(kind), ...this.own.editsOf(kind)];
     const table = edits.length === 0 ? committed : new Map(committed);
     for (const { id, after } of edits) {
       if (after === undefined) table.delete(id);
@@ -154,10 +167,8 @@ export class DraftView implements Draft {
   tasksOf(owner: TaskOwner, id: string): readonly Task[] {
     const ids = new Set(this.#committed.tasks.ids(owner, id));
     for (const { tasks } of [this.#earlier, this.own]) for (const taskId of tasks.ids(owner, id)) ids.add(taskId);
-    return [...ids].flatMap((taskId) => {
-      const task = this.get("task", taskId);
-      return task !== undefined && ownersOf(task, owner).includes(id) ? [task] : [];
-    });
+    const tasks = Array.from(ids, (taskId) => this.get("task", taskId));
+    return tasks.filter((task): task is Task => task !== undefined && ownersOf(task, owner).includes(id));
   }
 
   holdersOf(claim: Claim): readonly Holder[] {
@@ -221,7 +232,7 @@ export class DraftView implements Draft {
 
   /** The object before this write. */
   #before<K extends Kind>(kind: K, id: string): Objects[K] | undefined {
-    const edit = this.#earlier.edits.get(`${kind}/${id}`);
+    const edit = this.#earlier.editOf(kind, id);
     return (edit === undefined ? this.#committed.tables[kind].get(id) : edit.after) as Objects[K] | undefined;
   }
 

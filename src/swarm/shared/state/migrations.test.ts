@@ -7,6 +7,7 @@ import { type Node, NodeSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts
 import type { SwarmMigration } from "./migrations.ts";
 import { decodeRecord, encodeRecord, indexRecord } from "./object-records.ts";
 import { ObjectStore } from "./objects.ts";
+import { fullWrite } from "./record-sizes.ts";
 
 const seal = aesSeal(new Uint8Array(32).fill(7));
 const open = (store: MemoryStore) => ObjectStore.load({ store, seal, clock: systemClock });
@@ -79,7 +80,7 @@ test("a migration runs again after a leader that does not know it has written", 
 });
 
 test("a large migration that ends after any of its commits is finished by the next leader", async (t) => {
-  const count = 1200;
+  const count = 2.5 * fullWrite.records;
   for (const allowed of [0, 1, 2]) {
     const store = new MemoryStore();
     using first = await open(store);

@@ -7,6 +7,7 @@ import { ClusterSchema, ConfigSchema, type Node, NodeSchema } from "../../../lib
 import { NodeSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { NodeStatusSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { checkVersion, ObjectStore } from "./objects.ts";
+import { fullWrite } from "./record-sizes.ts";
 
 const open = (store: MemoryStore) =>
   ObjectStore.load({ store, seal: aesSeal(new Uint8Array(32).fill(7)), clock: systemClock });
@@ -83,14 +84,15 @@ describe("ObjectStore", () => {
 
   it("notifies a write of many changes when the rest belongs into the next", async () => {
     const objects = await open(new MemoryStore());
-    const ids = Array.from({ length: 2000 }, (_, i) => `n${i}`);
+    const count = 3.5 * fullWrite.records;
+    const ids = Array.from({ length: count }, (_, i) => `n${i}`);
     let writes = 0;
     for (; ids.length > 0; writes++) {
       await objects.write((draft) => {
         while (!draft.isFull && ids.length > 0) draft.put("node", node(ids.pop() as string));
       });
     }
-    assert.equal(objects.list("node").length, 2000);
+    assert.equal(objects.list("node").length, count);
     assert.equal(writes, 4);
   });
 

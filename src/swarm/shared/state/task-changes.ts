@@ -6,10 +6,13 @@
 //   program     no                                                yes
 //
 // Clients have only Docker's JSON, also from earlier managers. simulation/current-tasks checks that they agree with this.
-import { create, equals } from "@bufbuild/protobuf";
+
+import { create } from "@bufbuild/protobuf";
+import { valueFor } from "../../../lib/base/groups.ts";
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { type TaskSpec, TaskSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { isSameMessage } from "./same-message.ts";
 import { stateOf } from "./tasks.ts";
 
 /** Whether the task runs the service's present program, or belongs to the job's present run. */
@@ -19,8 +22,16 @@ export function isCurrentTask(task: Task, service: Service): boolean {
   return task.specVersion?.index === specVersion?.index || changeSince(task, service) !== "program";
 }
 
+type Change = "none" | "placement" | "program";
+
+/** Specs never change, and every plan for a service compares the same two for each of its tasks. */
+const comparisons = {
+  withPull: new WeakMap<TaskSpec, WeakMap<TaskSpec, Change>>(),
+  withoutPull: new WeakMap<TaskSpec, WeakMap<TaskSpec, Change>>(),
+};
+
 /** How the service's template for tasks has changed since it has made this one. */
-export function changeSince(task: Task, service: Service): "none" | "placement" | "program" {
+export function changeSince(task: Task, service: Service): Change {
   const wanted = service.spec?.task ?? create(TaskSpecSchema);
   const found = task.spec ?? create(TaskSpecSchema);
   if (wanted === found) return "none";
@@ -28,9 +39,13 @@ export function changeSince(task: Task, service: Service): "none" | "placement" 
   // Credentials only matter for tasks that have not pulled yet, or could not.
   const hasPulled = stateOf(task) > TaskState.PREPARING && stateOf(task) !== TaskState.REJECTED;
   const comparable = (spec: TaskSpec) => withSortedLists(hasPulled ? withoutPull(spec) : spec);
-  const [a, b] = [comparable(wanted), comparable(found)];
-  if (equals(TaskSpecSchema, a, b)) return "none";
-  return equals(TaskSpecSchema, withoutPlacement(a), withoutPlacement(b)) ? "placement" : "program";
+  const known = valueFor(hasPulled ? comparisons.withoutPull : comparisons.withPull, wanted, () => new WeakMap());
+  return valueFor(known, found, () => changeBetween(comparable(wanted), comparable(found)));
+}
+
+function changeBetween(a: TaskSpec, b: TaskSpec): Change {
+  if (isSameMessage(TaskSpecSchema, a, b)) return "none";
+  return isSameMessage(TaskSpecSchema, withoutPlacement(a), withoutPlacement(b)) ? "placement" : "program";
 }
 
 /**
