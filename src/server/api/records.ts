@@ -7,7 +7,14 @@ import { receiverKind } from "../../features/notify/mod.ts";
 import { deployLockKind, releaseKind } from "../../features/releases/mod.ts";
 import { shell } from "../../lib/base/foreign-text.ts";
 import { referencesOfService } from "../../swarm/manager/mod.ts";
-import { listRecords, loginKind, type RecordKind, type RecordObject, stackLabel } from "../../swarm/shared/mod.ts";
+import {
+  listRecordObjects,
+  loginKind,
+  type RecordKind,
+  type RecordObject,
+  recordsAmong,
+  stackLabel,
+} from "../../swarm/shared/mod.ts";
 import { invalid } from "./errors.ts";
 import type { ApiModules } from "./modules.ts";
 
@@ -30,8 +37,12 @@ export async function checkUnused({ swarm, clock }: ApiModules, target: RecordOb
   // `docker stack rm` removes the services first.
   const stack = labels[stackLabel];
   if (stack !== undefined && !specs.some((spec) => spec?.annotations?.labels[stackLabel] === stack)) return;
+  const all = {
+    secret: await listRecordObjects(control, "secret"),
+    config: await listRecordObjects(control, "config"),
+  };
   for (const kind of kinds) {
-    const use = await kind.useOf(target, await listRecords(control, kind), control);
+    const use = await kind.useOf(target, recordsAmong(all[kind.type], kind), control);
     if (use === undefined || (use.remedy === undefined && term === name)) continue;
     if (use.untilMs !== undefined && use.untilMs <= clock.wall().getTime()) continue;
     const { by, remedy = shell`to remove it anyway, give its name: docker ${type} rm ${name}` } = use;

@@ -12,12 +12,14 @@ import { SocketFiles } from "../../core/kernel/mod.ts";
 import { discardBody } from "../../lib/base/discard.ts";
 import { EngineError, type ErrorCode, messageOf } from "../../lib/base/errors.ts";
 import type { Log } from "../../lib/base/log.ts";
+import { Turns } from "../../lib/base/pacer.ts";
 import { acceptHijack, type Hijacked, openFront, readUpgradeBody, refuseHijack } from "../../lib/wire/http/mod.ts";
 import { authorized, authorizersOf, userOf } from "./authorization.ts";
 import { isJsonType, jsonBytes, maximumJsonBytes, parseJson, readBody } from "./body.ts";
 import { browserRefusal } from "./browsers.ts";
 import type { Call, Reply, Route } from "./call.ts";
 import { errorBody, errorResponse, invalid } from "./errors.ts";
+import { sendJson } from "./json-response.ts";
 import { type Listener, type Listening, listenAll } from "./listener.ts";
 import type { ApiModules } from "./modules.ts";
 import { Query } from "./query.ts";
@@ -87,6 +89,8 @@ class ApiServer {
   readonly #headTimeoutMs: number;
   readonly #maxDiscardedBytes: number;
   readonly #onResponse: ApiOptions["onResponse"];
+  /** A client such as the dashboard asks for many lists at once. */
+  readonly #readers = new Turns();
   readonly #sockets = new Set<Duplex>();
   /** The connections on unix sockets, which web pages cannot reach, with the socket that has accepted each. */
   readonly #localSockets = new WeakMap<Duplex, NetServer>();
@@ -177,6 +181,7 @@ class ApiServer {
       }
       this.#measure(found.route, response);
       const { route, uri } = found;
+      if (route.method === "GET") await this.#readers.next();
       const authorizers = authorizersOf(this.#modules);
       // Plugins must see all that a route can read as JSON, so a body that is too large for that is refused.
       const isShown = authorizers.names.length > 0 && isJsonType(request.headers["content-type"]);
@@ -335,7 +340,7 @@ class ApiServer {
   ): Promise<void> {
     const first = await drain(request, this.#maxDiscardedBytes, respondAfterPauseMs);
     if (first === "done") {
-      sendJson(response, status, errorBody(request.url, error));
+      await sendJson(response, status, errorBody(request.url, error));
       return;
     }
     const body = jsonBytes(errorBody(request.url, error));
@@ -380,7 +385,7 @@ function contentType(call: Call, tty: boolean): string {
 async function send(response: ServerResponse, reply: Reply): Promise<void> {
   switch (reply.kind) {
     case "json":
-      sendJson(response, reply.status, reply.value);
+      await sendJson(response, reply.status, reply.value);
       return;
     case "empty":
       response.writeHead(reply.status, reply.headers).end();
@@ -401,11 +406,6 @@ async function send(response: ServerResponse, reply: Reply): Promise<void> {
       response.end();
       return;
   }
-}
-
-function sendJson(response: ServerResponse, status: number, value: unknown): void {
-  const body = jsonBytes(value);
-  response.writeHead(status, { "Content-Type": "application/json", "Content-Length": body.length }).end(body);
 }
 
 function rejectMalformedRequest(error: NodeJS.ErrnoException, socket: Duplex): void {

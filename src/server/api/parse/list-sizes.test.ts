@@ -8,6 +8,10 @@ const mapOf = (count: number) => Object.fromEntries(listOf(count).map((_, index)
 
 const cases: readonly (readonly [path: string, limit: number, body: (count: number) => unknown])[] = [
   ["Env", inputLimits.entries, (count) => ({ Env: listOf(count) })],
+  ["Cmd", inputLimits.words, (count) => ({ Cmd: listOf(count) })],
+  ["Labels", inputLimits.labels, (count) => ({ Labels: mapOf(count) })],
+  ["ExposedPorts", inputLimits.containerPorts, (count) => ({ ExposedPorts: mapOf(count) })],
+  ["Placement.Constraints", inputLimits.placementRules, (count) => ({ Placement: { Constraints: listOf(count) } })],
   ["HostConfig.Tmpfs", inputLimits.mounts, (count) => ({ HostConfig: { Tmpfs: mapOf(count) } })],
   ["hostconfig.BINDS", inputLimits.mounts, (count) => ({ hostconfig: { BINDS: listOf(count) } })],
   ["EndpointSpec.Ports", inputLimits.servicePorts, (count) => ({ EndpointSpec: { Ports: listOf(count) } })],

@@ -5,10 +5,16 @@ import { foldedName } from "./go-json.ts";
 
 const mountFields = ["mounts", "binds", "volumes", "volumesfrom", "tmpfs", "devices", "secrets", "configs"];
 const networkFields = ["networks", "endpointsconfig", "ipam.config"];
+const placementFields = ["constraints", "preferences", "platforms", "genericresources"];
+const portFields = ["exposedports", "portbindings"];
 
-/** The limits below `inputLimits.entries`, by the end of a field's path. */
+/** The limits other than `inputLimits.entries`, by the end of a field's path. */
 const limitsByField: readonly (readonly [end: string, limit: number])[] = [
   ["endpointspec.ports", inputLimits.servicePorts],
+  ["cmd", inputLimits.words],
+  ["labels", inputLimits.labels],
+  ...portFields.map((field) => [field, inputLimits.containerPorts] as const),
+  ...placementFields.map((field) => [field, inputLimits.placementRules] as const),
   ...mountFields.map((field) => [field, inputLimits.mounts] as const),
   ...networkFields.map((field) => [field, inputLimits.networks] as const),
 ];
@@ -62,7 +68,8 @@ function excessesIn(body: unknown): readonly Excess[] {
   return found;
 }
 
-function limitOf(fields: readonly string[]): number {
+/** The most entries of the list or map with this path of fields. */
+export function limitOf(fields: readonly string[]): number {
   const path = `.${foldedName(fields.join("."))}`;
   return limitsByField.find(([end]) => path.endsWith(`.${end}`))?.[1] ?? inputLimits.entries;
 }

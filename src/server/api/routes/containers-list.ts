@@ -5,6 +5,7 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import { ShapedList } from "../json-response.ts";
 import type { ApiModules } from "../modules.ts";
 import { containerSummary, isRestarting, type SummaryPort, statusName, summaryPorts } from "../shapes/container.ts";
 import { endpointSettings, type NetworkFacts } from "../shapes/endpoint.ts";
@@ -63,11 +64,10 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
   const linkNames = namesByLinks(newestFirst);
   const shown = limit > 0 ? matches.slice(0, limit) : matches;
   const currentIds = await idsOf(new Set(shown.map((record) => record.spec.image)), modules);
-  const sizes = call.query.flag("size")
-    ? await Promise.all(shown.map((record) => containerSizes(record, modules)))
-    : undefined;
+  const measure = async (record: ContainerRecord) => [record, await containerSizes(record, modules)] as const;
+  const sizes = new Map(call.query.flag("size") ? await Promise.all(shown.map(measure)) : []);
   return json(
-    shown.map((record, i) => ({
+    new ShapedList(shown, (record) => ({
       ...containerSummary(record, {
         ...networkFacts(record),
         dataRoot: modules.settings().dataRoot,
@@ -76,7 +76,7 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
       }),
       // compat: the image is shown by its name only if the name still belongs to it.
       ...(currentIds.get(record.spec.image) === record.imageId ? {} : { Image: record.imageId }),
-      ...sizes?.[i],
+      ...sizes.get(record),
     })),
   );
 }

@@ -1,5 +1,6 @@
 // The docker command and Compose drop the warning in the response to a network's creation. They print those for
 // containers and services, so these repeat it.
+
 import type { ContainerSpec } from "../../../core/engine/mod.ts";
 import {
   checkWeftNames,
@@ -13,9 +14,12 @@ import {
 } from "../../../core/network/mod.ts";
 import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { Pacer } from "../../../lib/base/pacer.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { networksOfService } from "../../../swarm/shared/mod.ts";
 import { containerDefaultAddressWarnings } from "./port-addresses.ts";
+
+const networksPerTurn = 16;
 
 interface Joined {
   readonly network: Network;
@@ -45,9 +49,11 @@ export async function serviceNetworkWarnings(
   networks: Networks,
 ): Promise<readonly string[]> {
   const warnings = [];
+  const pacer = new Pacer(networksPerTurn);
   for (const { target, driverAttachmentOpts: driverOptions } of networksOfService(after)) {
     const network = await ifKnown(networks.findInSwarm(target));
     if (network !== undefined) warnings.push(...warningsOf({ network, request: { driverOptions } }, networks));
+    await pacer.spent();
   }
   return (before === undefined ? warnings : warnings.filter(isWorthRepeating)).map(({ text }) => text);
 }
@@ -75,8 +81,10 @@ export async function planNetworkProblems(
 ): Promise<readonly NetworkProblem[]> {
   const problems = created.flatMap((spec) => previewProblems(spec, networks));
 
+  const pacer = new Pacer(networksPerTurn);
   for (const { spec, isNew } of services) {
     for (const { target, driverAttachmentOpts: driverOptions } of networksOfService({ spec })) {
+      await pacer.spent();
       const planned = created.find(({ name }) => name === target);
       const existing = planned === undefined ? await ifKnown(networks.findInSwarm(target)) : undefined;
       const joined = planned ?? existing?.spec;

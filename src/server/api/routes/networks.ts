@@ -6,6 +6,7 @@ import { EngineError, hasCode } from "../../../lib/base/errors.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import { ShapedList } from "../json-response.ts";
 import type { ApiModules } from "../modules.ts";
 import { endpointBody, parseEndpoint } from "../parse/endpoints.ts";
 import { decodeBody, flag, text } from "../parse/go-json.ts";
@@ -62,7 +63,9 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
   );
   // compat: since 1.28 the members are only shown when a single network is inspected.
   const hasMembers = call.version < 28;
-  return json(networks.map((network) => networkJson(network, hasMembers ? viewOf(network, modules) : undefined)));
+  return json(
+    new ShapedList(networks, (network) => networkJson(network, hasMembers ? viewOf(network, modules) : undefined)),
+  );
 }
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {

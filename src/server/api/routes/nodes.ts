@@ -1,6 +1,7 @@
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import { ShapedList } from "../json-response.ts";
 import type { ApiModules } from "../modules.ts";
 import { acceptLabels } from "../parse/labels.ts";
 import { checkListSizes } from "../parse/list-sizes.ts";
@@ -37,7 +38,7 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
       filters.labels(node.spec?.annotations?.labels ?? {}, "node.label")
     );
   });
-  return json(nodes.map(nodeJson));
+  return json(new ShapedList(nodes, nodeJson));
 }
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
@@ -54,9 +55,11 @@ async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
 }
 
 async function update(call: Call, modules: ApiModules): Promise<Reply> {
-  const spec = parseNodeSpec(checkListSizes(await call.json()));
+  const body = await call.json();
+  const spec = parseNodeSpec(body);
   const version = parseObjectVersion("node", call.query.text("version"));
   const node = await modules.swarm.findNode(call.params["id"] ?? "");
+  checkListSizes(body, () => nodeJson(node)["Spec"]);
   const accepted = acceptLabels(spec, { object: "node", stored: node.spec, nodes: await modules.swarm.nodes() });
   await modules.swarm.updateNode(node.id, version, accepted);
   return empty(200);

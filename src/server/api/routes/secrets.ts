@@ -2,6 +2,7 @@ import type { Config, Secret } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { recordObjectOf } from "../../../swarm/shared/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { Filters } from "../filters.ts";
+import { ShapedList } from "../json-response.ts";
 import type { ApiModules } from "../modules.ts";
 import { acceptLabels } from "../parse/labels.ts";
 import { checkListSizes } from "../parse/list-sizes.ts";
@@ -28,7 +29,8 @@ async function listSecrets(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = filtersOf(call);
   await modules.swarm.checkRecords(call.gone);
   const secrets = await modules.swarm.control().secrets();
-  return json(secrets.filter((secret) => isWanted(secret, filters)).map(secretJson));
+  const wanted = secrets.filter((secret) => isWanted(secret, filters));
+  return json(new ShapedList(wanted, secretJson));
 }
 
 async function createSecret(call: Call, modules: ApiModules): Promise<Reply> {
@@ -44,12 +46,13 @@ async function inspectSecret(call: Call, modules: ApiModules): Promise<Reply> {
 }
 
 async function updateSecret(call: Call, modules: ApiModules): Promise<Reply> {
-  const body = checkListSizes(await call.json());
+  const body = await call.json();
   const control = modules.swarm.control();
   const version = parseObjectVersion("secret", call.query.text("version"));
   const spec = parseSecretSpec(body);
-  const { id, spec: stored } = await control.findSecret(idOf(call));
-  await control.updateSecret(id, version, acceptLabels(spec, { object: "secret", stored }));
+  const secret = await control.findSecret(idOf(call));
+  checkListSizes(body, () => secretJson(secret)["Spec"]);
+  await control.updateSecret(secret.id, version, acceptLabels(spec, { object: "secret", stored: secret.spec }));
   return empty(200);
 }
 
@@ -65,7 +68,8 @@ async function listConfigs(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = filtersOf(call);
   await modules.swarm.checkRecords(call.gone);
   const configs = await modules.swarm.control().configs();
-  return json(configs.filter((config) => isWanted(config, filters)).map(configJson));
+  const wanted = configs.filter((config) => isWanted(config, filters));
+  return json(new ShapedList(wanted, configJson));
 }
 
 async function createConfig(call: Call, modules: ApiModules): Promise<Reply> {
@@ -80,12 +84,13 @@ async function inspectConfig(call: Call, modules: ApiModules): Promise<Reply> {
 }
 
 async function updateConfig(call: Call, modules: ApiModules): Promise<Reply> {
-  const body = checkListSizes(await call.json());
+  const body = await call.json();
   const control = modules.swarm.control();
   const version = parseObjectVersion("config", call.query.text("version"));
   const spec = parseConfigSpec(body);
-  const { id, spec: stored } = await control.findConfig(idOf(call));
-  await control.updateConfig(id, version, acceptLabels(spec, { object: "config", stored }));
+  const config = await control.findConfig(idOf(call));
+  checkListSizes(body, () => configJson(config)["Spec"]);
+  await control.updateConfig(config.id, version, acceptLabels(spec, { object: "config", stored: config.spec }));
   return empty(200);
 }
 

@@ -18,6 +18,7 @@ import {
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import { ShapedList } from "../json-response.ts";
 import type { ApiModules } from "../modules.ts";
 import { acceptServiceLabels, checkServiceLabelNames } from "../parse/labels.ts";
 import { checkListSizes } from "../parse/list-sizes.ts";
@@ -62,11 +63,13 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
     );
   });
   const services = matching.map((service) => serviceWithLocalIds(service, localIds));
-  if (!withStatus) return json(services.map((service) => serviceJson(service)));
+  if (!withStatus) return json(new ShapedList(services, (service) => serviceJson(service)));
   const tasks = Map.groupBy(await control.tasks(), ({ serviceId }) => serviceId);
   const nodes = await modules.swarm.nodes();
   const lostNodes = new Set(nodes.filter(({ status }) => status?.state === NodeStatus_State.DOWN).map(({ id }) => id));
-  return json(services.map((service) => serviceJson(service, { tasks: tasks.get(service.id) ?? [], lostNodes })));
+  return json(
+    new ShapedList(services, (service) => serviceJson(service, { tasks: tasks.get(service.id) ?? [], lostNodes })),
+  );
 }
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {

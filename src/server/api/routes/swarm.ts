@@ -61,13 +61,16 @@ async function inspect(_call: Call, modules: ApiModules): Promise<Reply> {
 
 async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const { query } = call;
-  const spec = parseClusterSpec(checkListSizes(await call.json()));
+  const body = await call.json();
+  const spec = parseClusterSpec(body);
   const version = parseObjectVersion("swarm", query.text("version"));
   const rotate = {
     worker: parseBoolParameter(query, "rotateWorkerToken"),
     manager: parseBoolParameter(query, "rotateManagerToken"),
     unlockKey: parseBoolParameter(query, "rotateManagerUnlockKey"),
   };
+  const { cluster, tokens } = await modules.swarm.inspect();
+  checkListSizes(body, () => swarmJson(cluster, tokens, undefined)["Spec"]);
   await modules.swarm.update(spec, version, rotate);
   return empty(200);
 }

@@ -8,6 +8,7 @@ import { isCurrentTask, isGivenUp, isIdle, isLive, type ServiceRecords } from ".
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
+import { ShapedList } from "../json-response.ts";
 import type { ApiModules } from "../modules.ts";
 import { taskWithLocalIds } from "../shapes/local-network-ids.ts";
 import { stateOf, taskJson } from "../shapes/task.ts";
@@ -51,7 +52,7 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
       (!onlyCurrent || isUpToDate(task, byId.get(task.serviceId), nodesById)),
   );
   const localIds = modules.networks.localIdsOfPredefined();
-  return json(tasks.map((task) => taskJson(taskWithLocalIds(task, localIds))));
+  return json(new ShapedList(tasks, (task) => taskJson(taskWithLocalIds(task, localIds))));
 }
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {

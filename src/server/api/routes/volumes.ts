@@ -2,6 +2,7 @@ import * as z from "zod";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { Filters } from "../filters.ts";
+import { ShapedList } from "../json-response.ts";
 import type { ApiModules } from "../modules.ts";
 import { anything, decodeBody, text, textMap } from "../parse/go-json.ts";
 import { checkListSizes } from "../parse/list-sizes.ts";
@@ -35,7 +36,7 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
       filters.labels(volume.labels) &&
       (dangling === undefined || dangling !== (used.has(volume.name) || modules.volumes.isKept(volume.name))),
   );
-  return json({ Volumes: volumes.map(volumeJson), Warnings: null });
+  return json({ Volumes: new ShapedList(volumes, volumeJson), Warnings: null });
 }
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {

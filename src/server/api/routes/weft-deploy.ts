@@ -4,6 +4,7 @@ import { probeStackPages, readServiceRequests } from "../../../features/http-rou
 import { forecastRelease } from "../../../features/releases/mod.ts";
 import { EngineError, hasCode, messageOf } from "../../../lib/base/errors.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
+import { Pacer } from "../../../lib/base/pacer.ts";
 import { reachablePorts } from "../../../lib/base/socket-table.ts";
 import { capabilities } from "../../../lib/base/weft-0.8/capabilities.ts";
 import { countedSeconds } from "../../../lib/release-rules/mod.ts";
@@ -43,10 +44,12 @@ export const weftDeployRoutes: readonly Route[] = [
   streamRoute("POST /weft/deploy/content", { handle: compareContent }),
 ];
 
+const specsPerTurn = 32;
+
 async function checkPlan(call: Call, { swarm, networks }: ApiModules) {
   const plan = decodeBody(deployPlanBody, await call.json(), "plan");
   const control = swarm.control();
-  const services = plan.services.map((spec) => parseServiceSpec(spec));
+  const services = await new Pacer(specsPerTurn).map(plan.services, (spec) => parseServiceSpec(spec));
   const created = plan.networks.flatMap(({ spec }) => (spec === undefined ? [] : parseNetwork(spec, call.version)));
   const refusals = await control.checkPlan({ ...plan, services });
   const deployed = new Map((await control.services()).map((one) => [one.spec?.annotations?.name, one]));
