@@ -1,8 +1,9 @@
-// A dimension for each list and map of a Compose file: what `weft deploy` takes to read it and to translate it into a stack.
+// A dimension for each list and map of a Compose file: what `weft deploy` takes to translate it into a stack, and to plan.
 // The dimensions of the API measure what weftd then does with the stack.
 import type * as z from "zod";
 import { fileSchema, networkSchema, serviceSchema, volumeSchema } from "../../src/clients/deploy/compose/model.ts";
-import { stackOf } from "../../src/clients/deploy/testing.ts";
+import { planChanges } from "../../src/clients/deploy/plan/plan.ts";
+import { stackOf, swarmOf } from "../../src/clients/deploy/testing.ts";
 import { addressOf, nameOf } from "./api-fillers.ts";
 import { type Dimension, type Trial, times } from "./model.ts";
 import { collectionsOf, type Filler, type Fillers, fillerOf, grown, textOf } from "./schema-paths.ts";
@@ -56,7 +57,9 @@ const declaring = new Map<string | undefined, Section>([
 function dimension(name: string, size: number, projectOf: (size: number) => object): Dimension {
   const run = async (trial: Trial) => {
     const project = projectOf(trial.size);
-    trial.clientStep("translate", () => stackOf(project));
+    const stack = await trial.clientStep("translate", () => stackOf(project));
+    const swarm = await trial.clientStep("first plan", () => swarmOf(stack));
+    await trial.clientStep("next plan", () => planChanges({ stack, images: new Map(), shouldPrune: true }, swarm));
   };
   return { name: `compose ${name}`, size, run };
 }

@@ -13,9 +13,13 @@ export interface Trial {
   /** Measures what `work` costs weftd, until it is idle again. */
   step<T>(name: string, work: () => Promise<T>): Promise<T>;
   /** Measures what `work` costs this process, in the place of a client. */
-  clientStep(name: string, work: () => void): void;
-  /** The steps that all objects share once they exist: the memory, the routes of `weft`, and a restart. */
+  clientStep<T>(name: string, work: () => T): Promise<Awaited<T>>;
+  /** Measures how much weftd's heap has grown since the trial began. */
+  weigh(): Promise<void>;
+  /** Weighs, and measures the commands of `weft`, the dashboard and a restart. */
   observe(): Promise<void>;
+  /** Records a `Refusal` after which the trial goes on, and throws any other error. */
+  tolerate(error: unknown): void;
 }
 
 /** Something of which users can have few or many. */
@@ -27,7 +31,7 @@ export interface Dimension {
   run(trial: Trial): Promise<void>;
 }
 
-/** weftd has answered with an error. */
+/** weftd has answered with an error, or a task has failed. */
 export class Refusal extends Error {}
 
 export function times<T>(count: number, make: (index: number) => T): T[] {

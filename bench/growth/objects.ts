@@ -61,21 +61,21 @@ export async function update(host: ProbedHost, path: string, change: (spec: Spec
 
 interface Spec {
   readonly Labels?: object;
-  readonly EndpointSpec?: { readonly Ports?: readonly object[] };
 }
 
+/** A map that is at its limit cannot grow, so this changes a label that the filler has made, if there is one. */
 function withLabel(spec: Spec): Spec {
-  return { ...spec, Labels: { ...spec.Labels, changed: "true" } };
+  return { ...spec, Labels: { ...spec.Labels, key0: "changed" } };
 }
 
-/** Waits until so many of a service's tasks run, or have got as far as they can. */
-export async function untilTasksSettle(host: ProbedHost, serviceId: string, count = 1): Promise<void> {
+/** Waits until so many of a service's tasks run, or have got as far as they can. Resolves to the first error. */
+export async function untilTasksSettle(host: ProbedHost, serviceId: string, count = 1): Promise<string | undefined> {
   const filters = encodeURIComponent(JSON.stringify({ service: [serviceId] }));
   for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 5000)) {
     await sleep(pauseMs);
     const tasks = await host.call<{ Status: { State: string; Err?: string } }[]>("GET", `/tasks?filters=${filters}`);
     const settled = tasks.filter(({ Status }) => ["running", "complete"].includes(Status.State) || Status.Err);
-    if (settled.length >= count) return;
+    if (settled.length >= count) return settled.find(({ Status }) => Status.Err)?.Status.Err;
   }
 }
 
@@ -87,34 +87,33 @@ export async function untilNoContainers(host: ProbedHost): Promise<void> {
   }
 }
 
-/** One object with this body, from its creation to its removal. */
-export async function live(trial: Trial, kind: Kind, body: object): Promise<void> {
+/** Creates an object, and waits for the task if it is a service. */
+export async function establish(trial: Trial, kind: Kind, name: string, body: object): Promise<string> {
+  const id = await create(trial.host, kind, name, body);
+  const failure = kind === kinds.service ? await untilTasksSettle(trial.host, id) : undefined;
+  if (failure !== undefined) trial.tolerate(new Refusal(`its task: ${failure.slice(0, 200)}`));
+  return id;
+}
+
+/** One object with this body, from its creation to its removal. `look` is called while it exists. */
+export async function live(trial: Trial, kind: Kind, body: object, look: () => Promise<void>): Promise<void> {
   const { host, step } = trial;
-  const id = await step("create", async () => {
-    const created = await create(host, kind, "subject", body);
-    if (kind === kinds.service) await untilTasksSettle(host, created);
-    return created;
-  });
+  const id = await step("create", () => establish(trial, kind, "subject", body));
   const path = `${kind.collection}/${id}`;
   try {
     if (kind === kinds.container) {
-      // The runtime refuses what does not exist on this host, such as a device, after weftd has done its part.
-      await step("start", () => host.call("POST", `${path}/start`).catch(unlessRefused));
+      await step("start", () => host.call("POST", `${path}/start`).catch(trial.tolerate));
       await step("update", () => host.call("POST", `${path}/update`, { RestartPolicy: { Name: "no" } }));
     }
     const updatable: readonly Kind[] = [kinds.service, kinds.secret, kinds.config];
     if (updatable.includes(kind)) await step("update", () => update(host, path, withLabel));
     await step("list", () => host.call("GET", kind.list));
     await step("inspect", () => host.call("GET", kind === kinds.container ? `${path}/json` : path));
-    await trial.observe();
+    await look();
   } finally {
     await step("remove", async () => {
       await remove(host, kind, id);
       if (kind === kinds.service) await untilNoContainers(host);
     });
   }
-}
-
-export function unlessRefused(error: unknown): void {
-  if (!(error instanceof Refusal)) throw error;
 }

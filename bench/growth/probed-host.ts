@@ -1,5 +1,5 @@
 import { readFile, writeFile } from "node:fs/promises";
-import { type IncomingMessage, request } from "node:http";
+import { Agent, type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,6 +20,7 @@ const maxIdleWindows = 500;
 /** A lab's host whose weftd has the probe. */
 export class ProbedHost {
   readonly lab: LabHost;
+  readonly #agent = new Agent({ keepAlive: true });
 
   constructor(lab: LabHost) {
     this.lab = lab;
@@ -29,7 +30,7 @@ export class ProbedHost {
   open(method: string, path: string, body?: unknown): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       const headers = { "Content-Type": "application/json" };
-      const options = { socketPath: this.lab.socket, method, path: `/v1.47${path}`, headers, agent: false };
+      const options = { socketPath: this.lab.socket, method, path: `/v1.47${path}`, headers, agent: this.#agent };
       request(options, resolve)
         .on("error", reject)
         .end(body === undefined ? undefined : JSON.stringify(body));
@@ -45,28 +46,28 @@ export class ProbedHost {
     return JSON.parse(answer || "null");
   }
 
-  /**
-   * A refusal has its cost too, so only `outcome` rejects with it.
-   * @param profilePath gets a CPU profile of the main thread.
-   */
-  async measure<T>(
-    work: () => Promise<T>,
-    profilePath?: string,
-  ): Promise<{ readonly cost: Cost; readonly outcome: Promise<T> }> {
-    if (profilePath !== undefined) await this.#ask("begin-profile");
+  /** A refusal has its cost too, so only `outcome` rejects with it. */
+  async measure<T>(work: () => Promise<T>): Promise<{ readonly cost: Cost; readonly outcome: Promise<T> }> {
     const before = await this.#ask<ProbeUsage>("usage");
     const outcome = work();
     await Promise.allSettled([outcome]);
     const after = await this.#untilIdle();
-    if (profilePath !== undefined) await writeFile(profilePath, JSON.stringify(await this.#ask("end-profile")));
     return { cost: { cpuMs: after.cpuMs - before.cpuMs, pauseMs: after.pauseMs }, outcome };
+  }
+
+  /** Writes a CPU profile of the main thread during `work`, which must not restart weftd. */
+  async profile<T>(path: string, work: () => Promise<T>): Promise<T> {
+    await this.#ask("begin-profile");
+    const outcome = await work();
+    await writeFile(path, JSON.stringify(await this.#ask("end-profile")));
+    return outcome;
   }
 
   heapMiB(): Promise<number> {
     return this.#ask("heap");
   }
 
-  /** Kills weftd and starts it again. The cost includes loading the program. */
+  /** Kills weftd and starts it again. The CPU time includes loading the program. Pauses count once the API answers. */
   async restart(): Promise<Cost> {
     process.kill(Number(await readFile(this.lab.pidFile, "utf8")), "SIGKILL");
     const isGone = () =>
@@ -75,7 +76,9 @@ export class ProbedHost {
         () => true,
       );
     await eventually("weftd has ended", isGone);
+    this.#agent.destroy();
     await startHost(this.lab, () => {});
+    await this.#ask("usage");
     const isManaging = () =>
       this.call("GET", "/nodes").then(
         () => true,

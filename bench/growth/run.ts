@@ -8,10 +8,11 @@ import { joinHosts, openWeft } from "../engines.ts";
 import { apiDimensions } from "./api-dimensions.ts";
 import { composeDimensions } from "./compose-dimensions.ts";
 import { countDimensions } from "./count-dimensions.ts";
-import { type Cost, type Dimension, Refusal, type Trial } from "./model.ts";
-import { unlessRefused } from "./objects.ts";
 import { ProbedHost, probeFlags } from "./probed-host.ts";
-import { describeGrowth, type Growth, type Result, summarize } from "./report.ts";
+import { openDashboard } from "./readers.ts";
+import { describeGrowth, type Growth, summarize } from "./report.ts";
+import { textDimensions } from "./text-dimensions.ts";
+import { grow } from "./trial.ts";
 
 const { values: options } = parseArgs({
   options: {
@@ -23,69 +24,19 @@ const { values: options } = parseArgs({
 });
 const percent = z.coerce.number().positive().parse(options.percent);
 
-/** The routes that the commands of `weft` and the dashboard read. */
-const weftRoutes = [
-  "/weft/doctor?quick=true",
-  "/weft/firewall",
-  "/weft/http",
-  "/weft/network?network=bridge",
-  "/weft/network?network=ingress",
-  "/weft/networks",
-  "/weft/policy",
-  "/weft/volumes",
-];
-
-async function readWeftRoutes(host: ProbedHost): Promise<void> {
-  for (const route of weftRoutes) await host.call("GET", route).catch(unlessRefused);
-}
-
-async function tryAt(host: ProbedHost, dimension: Dimension, size: number): Promise<Result> {
-  const steps = new Map<string, Cost>();
-  let memoryMiB = 0;
-  let refusal: string | undefined;
-  const profileOf = (step: string) => {
-    const file = `${dimension.name} ${size} ${step}`.replace(/\W+/g, "-");
-    return options.profiles && `${options.profiles}/${file}.cpuprofile`;
-  };
-
-  const trial: Trial = {
-    size,
-    host,
-    async step(name, work) {
-      const { cost, outcome } = await host.measure(work, profileOf(name));
-      steps.set(name, cost);
-      return await outcome;
-    },
-    clientStep(name, work) {
-      const before = process.threadCpuUsage();
-      work();
-      const { user, system } = process.threadCpuUsage(before);
-      steps.set(name, { cpuMs: (user + system) / 1000, pauseMs: 0 });
-    },
-    async observe() {
-      if (options.quick) return;
-      memoryMiB = await host.heapMiB();
-      await trial.step("weft", () => readWeftRoutes(host));
-      steps.set("restart", await host.restart());
-    },
-  };
-
-  try {
-    await dimension.run(trial);
-  } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
-    refusal = error.message;
-  }
-  // This is what the removal frees, so that caches and compiled code do not count.
-  if (memoryMiB > 0) memoryMiB -= await host.heapMiB();
-  return { size, steps, memoryMiB, refusal };
+async function measureEmptyRestart(host: ProbedHost): Promise<number> {
+  const { cpuMs, pauseMs } = await host.restart();
+  console.error(
+    `A restart without objects: ${cpuMs.toFixed(0)} (${pauseMs.toFixed(0)}). Other restarts are less that.`,
+  );
+  await openDashboard();
+  return cpuMs;
 }
 
 async function main(signal: AbortSignal): Promise<void> {
   const wanted = new RegExp(options.only);
-  const dimensions = [...composeDimensions, ...apiDimensions, ...countDimensions].filter(({ name }) =>
-    wanted.test(name),
-  );
+  const all = [...composeDimensions, ...apiDimensions, ...textDimensions, ...countDimensions];
+  const dimensions = all.filter(({ name }) => wanted.test(name));
   if (options.profiles !== undefined) mkdirSync(options.profiles, { recursive: true });
 
   process.env["WEFT_LAB"] ??= "wgrowth";
@@ -93,16 +44,16 @@ async function main(signal: AbortSignal): Promise<void> {
   await using engine = await openWeft(1);
   await joinHosts(engine);
   const host = new ProbedHost(labHost(openLabPaths(process.env), 1));
-  if (!options.quick) await readWeftRoutes(host);
+  process.env["DOCKER_HOST"] = `unix://${host.lab.socket}`;
 
+  console.error("For each step: CPU ms at a tenth/at the full size (the longest pause)");
+  const emptyRestartMs = options.quick ? undefined : await measureEmptyRestart(host);
+  const bench = { host, emptyRestartMs, profiles: options.profiles };
   const growths: Growth[] = [];
   try {
-    console.error("For each step: CPU ms at a tenth/at the full size (the longest pause)");
     for (const dimension of dimensions) {
       signal.throwIfAborted();
-      const tenth = Math.ceil((dimension.size * percent) / 1000);
-      const small = await tryAt(host, dimension, tenth);
-      const growth = { name: dimension.name, small, large: await tryAt(host, dimension, 10 * tenth) };
+      const growth = await grow(bench, dimension, Math.ceil((dimension.size * percent) / 100));
       growths.push(growth);
       console.error(describeGrowth(growth));
     }

@@ -25,10 +25,12 @@ export function textOf(path: Path): string {
 export interface Filler {
   readonly key?: (index: number) => string;
   readonly value?: (index: number) => unknown;
-  /** Replaces the usual size, where each entry is work for the kernel or needs an object of its own. */
+  /** Replaces the limit as the size, where each entry is work for the kernel or needs an object of its own. */
   readonly size?: number;
   /** The kind of the objects `growth0`, `growth1` … that the entries name. */
   readonly needs?: "network" | "overlay" | "secret" | "config" | "container";
+  /** Whether the entries take ports or subnets, which only one object can have. */
+  readonly isExclusive?: boolean;
 }
 
 /** Fillers by the end of a path's text. */

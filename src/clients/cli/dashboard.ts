@@ -43,7 +43,7 @@ It connects to DOCKER_HOST, or to the local weftd. On a manager it shows the who
       ...where,
       tls,
       files,
-      daemon,
+      daemon: dashboardDaemon,
       readReleases,
       readOutput: has("logs") ? readOutput : undefined,
     });
@@ -59,7 +59,7 @@ It connects to DOCKER_HOST, or to the local weftd. On a manager it shows the who
   },
 };
 
-const daemon: Daemon = {
+export const dashboardDaemon: Daemon = {
   get: (path, signal) => callDaemon(path, process.env, signal),
   lines: async (path, signal) => jsonLines(await sendToDaemon({ path }, process.env, signal)),
 };

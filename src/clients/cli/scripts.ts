@@ -148,8 +148,11 @@ export const scriptCommands: readonly Command[] = [
     options: {
       only: { about: "run only the dimensions whose names match", value: "PATTERN" },
       percent: { about: "scale all sizes (default 100)", value: "NUMBER", takes: wholeNumber },
-      profiles: { about: "write a CPU profile of each step", value: "FOLDER" },
-      quick: { about: "leave out the heap, the routes of weft, and restarts" },
+      profiles: {
+        about: "write a CPU profile of each dimension at its full size, and compare nothing",
+        value: "FOLDER",
+      },
+      quick: { about: "leave out the heap, the commands of weft, the dashboard and restarts" },
     },
     example: "weft bench growth --only Ports",
     run: (given) => {
