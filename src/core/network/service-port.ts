@@ -32,5 +32,7 @@ export function isNamedOnly({ name, publishedPort }: ServicePort): boolean {
 
 /** A task's ports with the names that its service has now. Published ports change only with the task. */
 export function withNamedPorts(ports: readonly ServicePort[], named: readonly ServicePort[]): readonly ServicePort[] {
+  // Tasks share a list of thousands of ports.
+  if (named.length === 0 && !ports.some(isNamedOnly)) return ports;
   return [...ports.filter((port) => !isNamedOnly(port)), ...named];
 }

@@ -253,16 +253,28 @@ interface PortQuestion {
 }
 
 function targetsOf(tasks: readonly NameRecord[], { port, protocol, nameOf }: PortQuestion): readonly ServiceTarget[] {
-  const ofService = tasks.flatMap(({ service }) => service?.ports ?? []);
+  // The tasks of a service share few lists, which may be long.
+  const lists = new Set(tasks.map(({ service }) => service?.ports));
+  const matches = new Map([...lists].map((ports) => [ports, matchingPorts(ports ?? [], { port, protocol })]));
+  const ofService = [...matches.values()].flat();
   return tasks.flatMap((task) => {
     const { addresses, service } = task;
     const name = nameOf(task);
     if (name === undefined) return [];
     // The ports that this host knows come first, because versions may differ. Tasks on other engines report no ports.
-    const known = [...(service?.ports ?? []), ...ofService].filter((one) => one.protocol === protocol);
-    const listening = targetPort(known, port);
+    const listening = targetPort([...(matches.get(service?.ports) ?? []), ...ofService], port);
     return listening === undefined ? [] : [{ name, port: listening, addresses }];
   });
+}
+
+/** The ports with this name or published number. */
+function matchingPorts(
+  ports: readonly ServicePort[],
+  { port, protocol }: Pick<PortQuestion, "port" | "protocol">,
+): readonly ServicePort[] {
+  const number = Number(port);
+  const isMatch = (one: ServicePort) => one.name.toLowerCase() === port || (number > 0 && one.publishedPort === number);
+  return ports.filter((one) => one.protocol === protocol && isMatch(one));
 }
 
 /**

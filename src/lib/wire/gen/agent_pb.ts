@@ -13,7 +13,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file agent.proto.
  */
 export const file_agent: GenFile = /*@__PURE__*/
-  fileDesc("CgthZ2VudC5wcm90bxIKbGlibmV0d29yayK4BAoORW5kcG9pbnRSZWNvcmQSDAoEbmFtZRgBIAEoCRIUCgxzZXJ2aWNlX25hbWUYAiABKAkSEgoKc2VydmljZV9pZBgDIAEoCRISCgp2aXJ0dWFsX2lwGAQgASgJEhMKC2VuZHBvaW50X2lwGAUgASgJEi0KDWluZ3Jlc3NfcG9ydHMYBiADKAsyFi5saWJuZXR3b3JrLlBvcnRDb25maWcSDwoHYWxpYXNlcxgHIAMoCRIUCgx0YXNrX2FsaWFzZXMYCCADKAkSGAoQc2VydmljZV9kaXNhYmxlZBgJIAEoCBINCgR3ZWZ0GOkHIAEoDRIdChR3ZWZ0X3NvdXJjZV9hZmZpbml0eRjqByABKAgSGAoPd2VmdF9tYXNxdWVyYWRlGOsHIAEoCBIrCgp3ZWZ0X3BvcnRzGOwHIAMoCzIWLmxpYm5ldHdvcmsuUG9ydENvbmZpZxISCgl3ZWZ0X25lYXIY7QcgAygJEhsKEndlZnRfZW5kcG9pbnRfaXB2NhjuByABKAkSGgoRd2VmdF92aXJ0dWFsX2lwdjYY7wcgASgJEhcKDndlZnRfbmVhcl9pcHY2GPAHIAMoCRIeChV3ZWZ0X3NldHRpbmdzX3ZlcnNpb24Y8QcgASgEEiAKF3dlZnRfcmVhZHNfcHJveHlfaGVhZGVyGPIHIAEoCBI4ChJ3ZWZ0X2xpbWl0ZWRfcG9ydHMY/AcgAygLMhsubGlibmV0d29yay5XZWZ0TGltaXRlZFBvcnQiTAoPV2VmdExpbWl0ZWRQb3J0EiQKBHBvcnQYASABKAsyFi5saWJuZXR3b3JrLlBvcnRDb25maWcSEwoLaG9zdF9yYW5nZXMYAiADKAkiogEKClBvcnRDb25maWcSDAoEbmFtZRgBIAEoCRIxCghwcm90b2NvbBgCIAEoDjIfLmxpYm5ldHdvcmsuUG9ydENvbmZpZy5Qcm90b2NvbBITCgt0YXJnZXRfcG9ydBgDIAEoDRIWCg5wdWJsaXNoZWRfcG9ydBgEIAEoDSImCghQcm90b2NvbBIHCgNUQ1AQABIHCgNVRFAQARIICgRTQ1RQEAJiBnByb3RvMw");
+  fileDesc("CgthZ2VudC5wcm90bxIKbGlibmV0d29yayKmBQoORW5kcG9pbnRSZWNvcmQSDAoEbmFtZRgBIAEoCRIUCgxzZXJ2aWNlX25hbWUYAiABKAkSEgoKc2VydmljZV9pZBgDIAEoCRISCgp2aXJ0dWFsX2lwGAQgASgJEhMKC2VuZHBvaW50X2lwGAUgASgJEi0KDWluZ3Jlc3NfcG9ydHMYBiADKAsyFi5saWJuZXR3b3JrLlBvcnRDb25maWcSDwoHYWxpYXNlcxgHIAMoCRIUCgx0YXNrX2FsaWFzZXMYCCADKAkSGAoQc2VydmljZV9kaXNhYmxlZBgJIAEoCBINCgR3ZWZ0GOkHIAEoDRIdChR3ZWZ0X3NvdXJjZV9hZmZpbml0eRjqByABKAgSGAoPd2VmdF9tYXNxdWVyYWRlGOsHIAEoCBIrCgp3ZWZ0X3BvcnRzGOwHIAMoCzIWLmxpYm5ldHdvcmsuUG9ydENvbmZpZxISCgl3ZWZ0X25lYXIY7QcgAygJEhsKEndlZnRfZW5kcG9pbnRfaXB2NhjuByABKAkSGgoRd2VmdF92aXJ0dWFsX2lwdjYY7wcgASgJEhcKDndlZnRfbmVhcl9pcHY2GPAHIAMoCRIeChV3ZWZ0X3NldHRpbmdzX3ZlcnNpb24Y8QcgASgEEiAKF3dlZnRfcmVhZHNfcHJveHlfaGVhZGVyGPIHIAEoCBI4ChJ3ZWZ0X2xpbWl0ZWRfcG9ydHMY/AcgAygLMhsubGlibmV0d29yay5XZWZ0TGltaXRlZFBvcnQSOQoWd2VmdF9pbmdyZXNzX3BvcnRfcnVucxj9ByADKAsyGC5saWJuZXR3b3JrLldlZnRQb3J0UnVucxIxCg53ZWZ0X3BvcnRfcnVucxj+ByADKAsyGC5saWJuZXR3b3JrLldlZnRQb3J0UnVucyJ7CgxXZWZ0UG9ydFJ1bnMSMQoIcHJvdG9jb2wYASABKA4yHy5saWJuZXR3b3JrLlBvcnRDb25maWcuUHJvdG9jb2wSDwoHbnVtYmVycxgCIAMoERISCgppc19saW1pdGVkGAMgASgIEhMKC2hvc3RfcmFuZ2VzGAQgAygJIkwKD1dlZnRMaW1pdGVkUG9ydBIkCgRwb3J0GAEgASgLMhYubGlibmV0d29yay5Qb3J0Q29uZmlnEhMKC2hvc3RfcmFuZ2VzGAIgAygJIqIBCgpQb3J0Q29uZmlnEgwKBG5hbWUYASABKAkSMQoIcHJvdG9jb2wYAiABKA4yHy5saWJuZXR3b3JrLlBvcnRDb25maWcuUHJvdG9jb2wSEwoLdGFyZ2V0X3BvcnQYAyABKA0SFgoOcHVibGlzaGVkX3BvcnQYBCABKA0iJgoIUHJvdG9jb2wSBwoDVENQEAASBwoDVURQEAESCAoEU0NUUBACYgZwcm90bzM");
 
 /**
  * @generated from message libnetwork.EndpointRecord
@@ -160,6 +160,22 @@ export type EndpointRecord = Message<"libnetwork.EndpointRecord"> & {
    * @generated from field: repeated libnetwork.WeftLimitedPort weft_limited_ports = 1020;
    */
   weftLimitedPorts: WeftLimitedPort[];
+
+  /**
+   * Only while all nodes on the network read them. The ports in these are left out of the fields above.
+   *
+   * of ingress_ports and weft_limited_ports
+   *
+   * @generated from field: repeated libnetwork.WeftPortRuns weft_ingress_port_runs = 1021;
+   */
+  weftIngressPortRuns: WeftPortRuns[];
+
+  /**
+   * of weft_ports
+   *
+   * @generated from field: repeated libnetwork.WeftPortRuns weft_port_runs = 1022;
+   */
+  weftPortRuns: WeftPortRuns[];
 };
 
 /**
@@ -168,6 +184,44 @@ export type EndpointRecord = Message<"libnetwork.EndpointRecord"> & {
  */
 export const EndpointRecordSchema: GenMessage<EndpointRecord> = /*@__PURE__*/
   messageDesc(file_agent, 0);
+
+/**
+ * Ours: many ports without a name.
+ *
+ * @generated from message libnetwork.WeftPortRuns
+ */
+export type WeftPortRuns = Message<"libnetwork.WeftPortRuns"> & {
+  /**
+   * @generated from field: libnetwork.PortConfig.Protocol protocol = 1;
+   */
+  protocol: PortConfig_Protocol;
+
+  /**
+   * for each run: the step of the published port, that of the target port, a count
+   *
+   * @generated from field: repeated sint32 numbers = 2;
+   */
+  numbers: number[];
+
+  /**
+   * @generated from field: bool is_limited = 3;
+   */
+  isLimited: boolean;
+
+  /**
+   * CIDR
+   *
+   * @generated from field: repeated string host_ranges = 4;
+   */
+  hostRanges: string[];
+};
+
+/**
+ * Describes the message libnetwork.WeftPortRuns.
+ * Use `create(WeftPortRunsSchema)` to create a new message.
+ */
+export const WeftPortRunsSchema: GenMessage<WeftPortRuns> = /*@__PURE__*/
+  messageDesc(file_agent, 1);
 
 /**
  * Ours: a port of the routing mesh that is open only at a node's addresses in these ranges.
@@ -193,7 +247,7 @@ export type WeftLimitedPort = Message<"libnetwork.WeftLimitedPort"> & {
  * Use `create(WeftLimitedPortSchema)` to create a new message.
  */
 export const WeftLimitedPortSchema: GenMessage<WeftLimitedPort> = /*@__PURE__*/
-  messageDesc(file_agent, 1);
+  messageDesc(file_agent, 2);
 
 /**
  * @generated from message libnetwork.PortConfig
@@ -225,7 +279,7 @@ export type PortConfig = Message<"libnetwork.PortConfig"> & {
  * Use `create(PortConfigSchema)` to create a new message.
  */
 export const PortConfigSchema: GenMessage<PortConfig> = /*@__PURE__*/
-  messageDesc(file_agent, 2);
+  messageDesc(file_agent, 3);
 
 /**
  * @generated from enum libnetwork.PortConfig.Protocol
@@ -256,5 +310,5 @@ export type PortConfig_Protocol = (typeof PortConfig_Protocol)[keyof typeof Port
  * Describes the enum libnetwork.PortConfig.Protocol.
  */
 export const PortConfig_ProtocolSchema: GenEnum<PortConfig_Protocol> = /*@__PURE__*/
-  enumDesc(file_agent, 2, 0);
+  enumDesc(file_agent, 3, 0);
 

@@ -7,7 +7,8 @@ import { systemClock } from "../../../lib/base/clock.ts";
 import { parseCidr, parseIp, parseMac } from "../../../lib/base/ip.ts";
 import { silentLog } from "../../../lib/base/log.ts";
 import { EndpointRecordSchema } from "../../../lib/wire/gen/agent_pb.ts";
-import { decodeName, encodeName, encodePeer, openPeerTable } from "./peer-table.ts";
+import { decodeName, encodeName, encodePeer } from "./codec.ts";
+import { openPeerTable } from "./peer-table.ts";
 
 const peer: OverlayPeer = {
   endpointId: "e1",

@@ -1,24 +1,16 @@
-import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
+import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
 import type { Gossip, TableEvent } from "../../../core/gossip/mod.ts";
-import type { OverlayPeer, PeerTable, RemoteName, ServicePort } from "../../../core/network/mod.ts";
+import type { OverlayPeer, PeerTable, RemoteName } from "../../../core/network/mod.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
 import { valueFor } from "../../../lib/base/groups.ts";
-import {
-  familyOf,
-  formatCidr,
-  type IpAddress,
-  parseCidr,
-  parseIp,
-  parseMac,
-  tryParseIp,
-} from "../../../lib/base/ip.ts";
+import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { rateLimitedWarn } from "../../../lib/base/rate-limited-warn.ts";
-import { type EndpointRecord, EndpointRecordSchema, type PortConfig } from "../../../lib/wire/gen/agent_pb.ts";
-import { type PeerRecord, PeerRecordSchema } from "../../../lib/wire/gen/overlay_pb.ts";
-import { protocolOf, protocols } from "../../shared/state/ports.ts";
-import { decodePolicyFields, encodePolicyFields } from "./policy-fields.ts";
+import { EndpointRecordSchema } from "../../../lib/wire/gen/agent_pb.ts";
+import { PeerRecordSchema } from "../../../lib/wire/gen/overlay_pb.ts";
+import { decodeName, decodePeer, encodeName, encodePeer, readsRuns } from "./codec.ts";
+import { type NameForm, NameForms } from "./name-forms.ts";
 import { type RecordFacts, type RecordListener, type RemoteRecord, RemoteRecords } from "./remote-records.ts";
 import { Retention, type RetentionDeps } from "./retention.ts";
 
@@ -34,10 +26,6 @@ const startingTable = "weft_starting_table";
  * other engines relay it.
  */
 const drainAckTable = "weft_heard_table";
-/** How engines write "no VIP" (reference: network-data-plane 6). */
-const noVip = "<nil>";
-/** The version of our own fields. They have high numbers, which other engines ignore and relay. */
-const weftRecordVersion = 1;
 
 export interface PeerTableOptions extends Partial<Pick<RetentionDeps, "probe" | "isDown" | "snapshot">> {
   /** The gossip, while this node is in a swarm and has its keys. */
@@ -87,6 +75,14 @@ class GossipPeerTable implements NodePeerTable {
   readonly #feeds = new Map<string, Disposable>();
   readonly #records = new RemoteRecords((record) => this.#factsOf(record));
   readonly #retention: Retention;
+  /** The joined networks that have had a sync. */
+  readonly #synced = new Set<string>();
+  readonly #names = new NameForms({
+    knowsEndpoints: (networkId) => this.knowsAbsentNodes || this.#synced.has(networkId),
+    watchReaders: (networkId, listener) =>
+      this.#watchRecords(peerTable, networkId, (key, record) => listener(key, this.#needsLists(record))),
+    write: (networkId, name, form) => this.#writeName(networkId, name, form),
+  });
   /** The gossip that `reopened` has seen last. */
   #current: Gossip | undefined;
   #verifications: Disposable | undefined;
@@ -131,6 +127,8 @@ class GossipPeerTable implements NodePeerTable {
   leave(networkId: string): void {
     this.#joined.delete(networkId);
     this.#joining.delete(networkId);
+    this.#synced.delete(networkId);
+    this.#names.leave(networkId);
     this.#drainAcks.delete(networkId);
     for (const [id, entry] of this.#published) if (entry.networkId === networkId) this.#published.delete(id);
     for (const table of [peerTable, nameTable, startingTable]) {
@@ -150,16 +148,22 @@ class GossipPeerTable implements NodePeerTable {
   }
 
   publishName(networkId: string, name: RemoteName): void {
-    const record = encodeName(name);
+    this.#names.publish(networkId, name);
+  }
+
+  #writeName(networkId: string, name: RemoteName, form: NameForm): void {
+    const record = encodeName(name, form);
     if (name.phase === "starting") {
       this.#put(startingTable, networkId, name.endpointId, record);
       return;
     }
-    this.#put(nameTable, networkId, name.endpointId, record, name.phase === "draining" ? "amend" : "put");
+    const isAmended = name.phase === "draining" || form.isShortened === true;
+    this.#put(nameTable, networkId, name.endpointId, record, isAmended ? "amend" : "put");
     this.#remove(startingTable, networkId, name.endpointId);
   }
 
   withdrawName(networkId: string, endpointId: string): void {
+    this.#names.forget(networkId, endpointId);
     const own = this.#published.get(`${nameTable}/${networkId}/${endpointId}`);
     this.#remove(nameTable, networkId, endpointId);
     this.#remove(startingTable, networkId, endpointId);
@@ -300,8 +304,10 @@ class GossipPeerTable implements NodePeerTable {
     if (known?.gossip === gossip) return known.done;
     const done: Promise<void> = gossip.joinNetwork(networkId).then(() => {
       // Closing the gossip and leaving the network also end the wait.
-      if (this.#options.gossip() === gossip && this.#joining.get(networkId)?.done === done)
-        this.#retention.synced(networkId);
+      if (this.#options.gossip() !== gossip || this.#joining.get(networkId)?.done !== done) return;
+      this.#retention.synced(networkId);
+      this.#synced.add(networkId);
+      this.#names.review(networkId);
     });
     this.#joining.set(networkId, { gossip, done });
     try {
@@ -371,6 +377,11 @@ class GossipPeerTable implements NodePeerTable {
     return route;
   }
 
+  #needsLists(peer: RemoteRecord | undefined): boolean {
+    if (peer === undefined) return false;
+    return this.#decoded(peer.key, PeerRecordSchema, peer.value, (_, record) => readsRuns(record)) === false;
+  }
+
   #decodedName({ key, value, host }: RemoteRecord): RemoteName | undefined {
     return this.#decoded(key, EndpointRecordSchema, value, (id, record) => decodeName(id, record, host));
   }
@@ -402,108 +413,4 @@ class GossipPeerTable implements NodePeerTable {
       return undefined;
     }
   }
-}
-
-export function encodePeer(peer: OverlayPeer): Uint8Array {
-  return toBinary(
-    PeerRecordSchema,
-    create(PeerRecordSchema, {
-      endpointIp: formatCidr(peer.address),
-      endpointMac: peer.mac,
-      tunnelEndpointIp: peer.vtep,
-      weft: peer.isWeft === true ? weftRecordVersion : 0,
-      weftEntry: peer.isEntry === true,
-      weftHostMac: peer.hostMac ?? "",
-      ...encodePolicyFields(peer),
-    }),
-  );
-}
-
-/** @throws {SyntaxError} for an invalid address. */
-export function decodePeer(endpointId: string, record: PeerRecord): OverlayPeer {
-  const address = parseCidr(record.endpointIp);
-  return {
-    endpointId,
-    address,
-    mac: parseMac(record.endpointMac),
-    vtep: parseIp(record.tunnelEndpointIp),
-    isWeft: record.weft > 0,
-    ...(record.weftEntry && { isEntry: true }),
-    ...(record.weftHostMac !== "" && { hostMac: parseMac(record.weftHostMac) }),
-    ...decodePolicyFields(endpointId, record),
-  };
-}
-
-export function encodeName(name: RemoteName): Uint8Array {
-  const nearIn = (family: 4 | 6) => (name.near ?? []).filter(({ address }) => familyOf(address) === family);
-  return toBinary(
-    EndpointRecordSchema,
-    create(EndpointRecordSchema, {
-      name: name.name,
-      serviceName: name.serviceName,
-      serviceId: name.serviceId,
-      virtualIp: name.virtualIp ?? noVip,
-      endpointIp: name.address,
-      aliases: [...name.serviceAliases],
-      taskAliases: [...name.taskAliases],
-      serviceDisabled: name.phase === "draining",
-      ingressPorts: name.ingressPorts.filter(({ hostRanges }) => hostRanges === undefined).map(encodePort),
-      weftLimitedPorts: name.ingressPorts.flatMap(({ hostRanges, ...port }) =>
-        hostRanges === undefined ? [] : { port: encodePort(port), hostRanges: hostRanges.map(formatCidr) },
-      ),
-      weft: name.isWeft ? weftRecordVersion : 0,
-      weftSourceAffinity: name.sourceAffinity,
-      weftMasquerade: name.masquerade,
-      weftReadsProxyHeader: name.readsProxyHeader === true,
-      weftPorts: (name.ports ?? []).map(encodePort),
-      weftSettingsVersion: BigInt(name.settingsVersion ?? 0),
-      weftNear: nearIn(4).map(formatCidr),
-      weftNearIpv6: nearIn(6).map(formatCidr),
-      weftEndpointIpv6: name.ipv6?.address ?? "",
-      weftVirtualIpv6: name.ipv6?.virtualIp ?? "",
-    }),
-  );
-}
-
-function encodePort({ protocol, ...port }: ServicePort) {
-  return { ...port, protocol: protocols[protocol] };
-}
-
-function decodePort({ name, protocol, targetPort, publishedPort }: PortConfig): ServicePort {
-  return { name, protocol: protocolOf({ protocol }), targetPort, publishedPort };
-}
-
-function ipv6In(text: string): IpAddress | undefined {
-  const address = tryParseIp(text);
-  return address !== undefined && familyOf(address) === 6 ? address : undefined;
-}
-
-/** @throws {SyntaxError} for an invalid endpoint address. An invalid VIP means "none". */
-export function decodeName(endpointId: string, record: EndpointRecord, owner?: IpAddress): RemoteName {
-  const ipv6 = ipv6In(record.weftEndpointIpv6);
-  const near = [...record.weftNear, ...record.weftNearIpv6].map(parseCidr);
-  const limitedPorts = record.weftLimitedPorts.flatMap(({ port, hostRanges }) =>
-    port === undefined ? [] : { ...decodePort(port), hostRanges: hostRanges.map(parseCidr) },
-  );
-  return {
-    endpointId,
-    name: record.name,
-    serviceName: record.serviceName,
-    serviceId: record.serviceId,
-    virtualIp: tryParseIp(record.virtualIp),
-    address: parseIp(record.endpointIp),
-    ...(ipv6 !== undefined && { ipv6: { address: ipv6, virtualIp: ipv6In(record.weftVirtualIpv6) } }),
-    serviceAliases: record.aliases,
-    taskAliases: record.taskAliases,
-    phase: record.serviceDisabled ? "draining" : "active",
-    ingressPorts: [...record.ingressPorts.map(decodePort), ...limitedPorts],
-    ...(record.weftPorts.length > 0 && { ports: record.weftPorts.map(decodePort) }),
-    ...(near.length > 0 && { near }),
-    isWeft: record.weft > 0,
-    sourceAffinity: record.weftSourceAffinity,
-    masquerade: record.weftMasquerade,
-    ...(record.weftReadsProxyHeader && { readsProxyHeader: true }),
-    ...(record.weftSettingsVersion > 0n && { settingsVersion: Number(record.weftSettingsVersion) }),
-    owner,
-  };
 }

@@ -8,7 +8,7 @@ import { EndpointRecordSchema } from "../../../lib/wire/gen/agent_pb.ts";
 import { TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { PortConfig_PublishMode } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { withLimitedPortsApart } from "../../shared/limited-ports.ts";
-import { decodeName, encodeName } from "../peers/peer-table.ts";
+import { decodeName, encodeName } from "../peers/codec.ts";
 import { taskNetworking } from "./task-endpoints.ts";
 
 const hostRanges = [parseCidr("10.1.0.0/24")];
