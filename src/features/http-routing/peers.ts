@@ -1,5 +1,8 @@
+import { create } from "@bufbuild/protobuf";
 import { valueFor } from "../../lib/base/groups.ts";
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import { EndpointSpecSchema } from "../../lib/wire/gen/swarm_specs_pb.ts";
+import { isSameEndpointSpec } from "../../swarm/shared/mod.ts";
 import type { Peer, Peers } from "./labels/callees.ts";
 import type { ServiceFacts } from "./labels/target.ts";
 import { traefikLinks } from "./labels/traefik-names.ts";
@@ -36,10 +39,10 @@ function linksOf(service: Service): readonly string[] {
 /** The names of a service that has changed in a way that matters to middlewares which call it. Cheap. */
 export function changedPeer(before: Service | undefined, after: Service | undefined): readonly string[] {
   if (before?.spec === after?.spec) return [];
-  const [old, next] = [before, after].map(
-    (one) => one && JSON.stringify([one.spec?.annotations, attachmentsOf(one), one.spec?.endpoint]),
-  );
-  return old === next ? [] : [before, after].flatMap((one) => (one === undefined ? [] : linksOf(one)));
+  const [old, next] = [before, after].map((one) => one && JSON.stringify([one.spec?.annotations, attachmentsOf(one)]));
+  const none = create(EndpointSpecSchema);
+  const isSame = old === next && isSameEndpointSpec(before?.spec?.endpoint ?? none, after?.spec?.endpoint ?? none);
+  return isSame ? [] : [before, after].flatMap((one) => (one === undefined ? [] : linksOf(one)));
 }
 
 /** The services of a swarm by the names under which middlewares find them. */

@@ -16,7 +16,8 @@ import { containerOf } from "./volumes/mounts.ts";
 
 /** Undefined for a port that is open at all addresses. */
 export function limitOf(annotations: Annotations | undefined, port: PortConfig): readonly Cidr[] | undefined {
-  return hostRangesOf(annotations?.labels[publishOnLabel], servicePort(port));
+  const label = annotations?.labels[publishOnLabel];
+  return label === undefined ? undefined : hostRangesOf(label, servicePort(port));
 }
 
 export function hasLimitedPorts({ serviceAnnotations, endpoint }: Task): boolean {

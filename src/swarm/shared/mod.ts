@@ -120,7 +120,7 @@ export {
   workloadIn,
   workloadOfService,
 } from "./state/policy.ts";
-export { isHostPort, servicePort } from "./state/ports.ts";
+export { isHostPort, isSameEndpointSpec, servicePort } from "./state/ports.ts";
 export { ReconcileLoop } from "./state/reconcile-loop.ts";
 export { routedSubnetsOf } from "./state/routed-subnets.ts";
 export { isShuttingDown } from "./state/shutting-down.ts";

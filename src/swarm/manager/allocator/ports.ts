@@ -36,12 +36,14 @@ export function allocatePorts(view: ClaimsView, service: Service, pointers: Port
   const spec = service.spec?.endpoint;
   const conflict = portConflict(view, service.spec, service.id);
   if (conflict !== undefined) throw new EngineError("conflict", conflict);
+  if (!spec?.ports.some(isAutomatic)) return spec?.ports ?? [];
+
   const before = new Map((service.endpoint?.ports ?? []).filter(isIngressPort).map((port) => [keyOf(port), port]));
-  const chosen = new Set((spec?.ports ?? []).map((port) => `${port.protocol}/${port.publishedPort}`));
+  const chosen = new Set(spec.ports.map((port) => `${port.protocol}/${port.publishedPort}`));
   const isFree = (protocol: PortConfig_Protocol, port: number) =>
     !chosen.has(`${protocol}/${port}`) && !isClaimedByOthers(view, service.id, protocol, port);
-  return (spec?.ports ?? []).map((port) => {
-    if (!isIngressPort(port) || port.publishedPort !== 0) return port;
+  return spec.ports.map((port) => {
+    if (!isAutomatic(port)) return port;
     const had = before.get(keyOf(port))?.publishedPort ?? 0;
     const publishedPort = had !== 0 && isFree(port.protocol, had) ? had : nextFree(port.protocol, isFree, pointers);
     chosen.add(`${port.protocol}/${publishedPort}`);
@@ -55,11 +57,11 @@ export function allocatePorts(view: ClaimsView, service: Service, pointers: Port
  * @param serviceId The updated service; empty for a new one.
  */
 export function portConflict(view: ClaimsView, spec: ServiceSpec | undefined, serviceId: string): string | undefined {
-  const published = view.get("service", serviceId)?.endpoint?.ports ?? [];
+  const published = new Set(view.get("service", serviceId)?.endpoint?.ports.map(publishedKeyOf));
   const nameOf = (id: string) => view.get("service", id)?.spec?.annotations?.name ?? "";
   for (const port of spec?.endpoint?.ports ?? []) {
     // A service keeps what it has, also while another one takes it over.
-    if (port.publishedPort === 0 || published.some((own) => isSamePort(own, port))) continue;
+    if (port.publishedPort === 0 || published.has(publishedKeyOf(port))) continue;
     const { protocol, publishedPort } = port;
     // Several services can publish the same host port. The scheduler keeps their tasks apart.
     const claims: readonly (readonly [Claim, string])[] = [
@@ -78,12 +80,8 @@ export function portConflict(view: ClaimsView, spec: ServiceSpec | undefined, se
   return undefined;
 }
 
-function isSamePort(one: PortConfig, other: PortConfig): boolean {
-  return (
-    one.publishMode === other.publishMode &&
-    one.protocol === other.protocol &&
-    one.publishedPort === other.publishedPort
-  );
+function publishedKeyOf({ publishMode, protocol, publishedPort }: PortConfig): string {
+  return `${publishMode} ${protocol}/${publishedPort}`;
 }
 
 function isClaimedByOthers(
@@ -113,6 +111,10 @@ function nextFree(
   }
   const range = `${dynamicPorts.first}-${dynamicPorts.last}`;
   throw new EngineError("exhausted", `no published port is free in the dynamic range ${range}`);
+}
+
+function isAutomatic(port: PortConfig): boolean {
+  return isIngressPort(port) && port.publishedPort === 0;
 }
 
 function keyOf(port: PortConfig): string {

@@ -7,7 +7,7 @@ import { type PortConfig, TaskState } from "../../../lib/wire/gen/swarm_types_pb
 import { hasCurrentLimits } from "../../shared/limited-ports.ts";
 import { keepsFixedAddresses } from "../../shared/state/fixed-addresses.ts";
 import { overwritingImagesOf } from "../../shared/state/overwrite-permission.ts";
-import { isIngressPort, isSameEndpointSpec } from "../../shared/state/ports.ts";
+import { areSamePorts, isIngressPort, isSameEndpointSpec } from "../../shared/state/ports.ts";
 import { changeSince } from "../../shared/state/task-changes.ts";
 import { isIngress, stateOf } from "../../shared/state/tasks.ts";
 import { constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
@@ -81,9 +81,11 @@ function hasFormerAllocation({ endpoint: current }: Service, task: Task): boolea
   // The allocator may not have seen the spec yet.
   if (!isSameEndpointSpec(current.spec, former.spec)) return false;
 
+  if (!current.virtualIps.some(({ networkId }) => networkId === ingressId)) return true;
+  if (areSamePorts(current.ports, former.ports)) return false;
+
   const keyOf = ({ protocol, publishedPort }: PortConfig) => `${protocol} ${publishedPort}`;
   const formerPorts = new Set(former.ports.map(keyOf));
   const hasPort = (port: PortConfig) => formerPorts.has(keyOf(port));
-  const isOnIngress = current.virtualIps.some(({ networkId }) => networkId === ingressId);
-  return !isOnIngress || !current.ports.filter(isIngressPort).every(hasPort);
+  return !current.ports.filter(isIngressPort).every(hasPort);
 }

@@ -4,6 +4,7 @@ import { type Change, Collection, migrateStore, type Seal, type Store } from "..
 import { type WeftRoute, WeftRoute_Kind, WeftRouteSchema } from "../../../lib/wire/gen/swarm_dispatcher_pb.ts";
 import { type Config, ConfigSchema, type Task, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { type TaskStatus, TaskStatusSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { encodeObject } from "../../shared/state/object-records.ts";
 
 /** A task of this node, and its progress. */
 export interface StoredTask {
@@ -75,7 +76,7 @@ export class TaskRecords {
 
   async putTask({ task, status }: StoredTask): Promise<void> {
     await this.#tasks.put(task.id, {
-      task: base64(toBinary(TaskSchema, task)),
+      task: base64(encodeObject("task", task)),
       status: base64(toBinary(TaskStatusSchema, status)),
     });
   }

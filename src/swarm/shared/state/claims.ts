@@ -17,6 +17,7 @@ import {
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { fixedAddressesOf } from "./fixed-addresses.ts";
 import type { Kind, Objects } from "./object-records.ts";
+import { areSamePorts } from "./ports.ts";
 import { registryOf } from "./registries.ts";
 import { isFeatureAttachment, isIngress, isLive } from "./tasks.ts";
 
@@ -120,7 +121,9 @@ const none: readonly Claim[] = [];
 const serviceClaims = new WeakMap<Service, readonly Claim[]>();
 
 function claimsOfService(service: Service): readonly Claim[] {
-  const ports = [...(service.spec?.endpoint?.ports ?? []), ...(service.endpoint?.ports ?? [])];
+  const wanted = service.spec?.endpoint?.ports ?? [];
+  const allocated = service.endpoint?.ports ?? [];
+  const ports = areSamePorts(wanted, allocated) ? wanted : [...wanted, ...allocated];
   return [
     ownNameClaim("service", service),
     ...networksOfService(service).map(({ target }) => networkClaim(target)),

@@ -1,11 +1,15 @@
 import { type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { DecodeError } from "../../../lib/base/errors.ts";
+import { valueFor } from "../../../lib/base/groups.ts";
 import type { Change, Seal } from "../../../lib/store/mod.ts";
 import {
   type Cluster,
   ClusterSchema,
   type Config,
   ConfigSchema,
+  type Endpoint,
+  EndpointSchema,
   type Network,
   NetworkSchema,
   type Node,
@@ -93,8 +97,20 @@ export function parseObjectKey(key: string): { readonly kind: Kind; readonly id:
   return id !== undefined && Object.hasOwn(schemas, kind) ? { kind: kind as Kind, id } : undefined;
 }
 
+/** A service and its tasks share an endpoint, which never changes and is written with each change of a task's state. */
+const encodedEndpoints = new WeakMap<Endpoint, Uint8Array>();
+const maxUncachedPorts = 64;
+
 export function encodeObject(kind: Kind, object: Objects[Kind]): Uint8Array {
-  return toBinary(schemas[kind], object);
+  const hasManyPorts = "endpoint" in object && (object.endpoint?.ports.length ?? 0) > maxUncachedPorts;
+  if (!hasManyPorts || object.endpoint === undefined) return toBinary(schemas[kind], object);
+
+  // The bytes of a message are those of its fields, in any order.
+  const { endpoint, ...others } = object;
+  const field = kind === "task" ? TaskSchema.field.endpoint : ServiceSchema.field.endpoint;
+  const bytes = valueFor(encodedEndpoints, endpoint, () => toBinary(EndpointSchema, endpoint));
+  const writer = new BinaryWriter().raw(toBinary(schemas[kind], others));
+  return writer.tag(field.number, WireType.LengthDelimited).bytes(bytes).finish();
 }
 
 export function encodeRecord(kind: Kind, key: string, object: Objects[Kind], seal: Seal): Uint8Array {

@@ -1,7 +1,5 @@
-import { equals } from "@bufbuild/protobuf";
 import type { ServicePort } from "../../../core/network/mod.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
-import { type EndpointSpec, EndpointSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
+import type { EndpointSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { type PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../lib/wire/gen/swarm_types_pb.ts";
 
 export const protocols = {
@@ -40,10 +38,22 @@ export function servicePort(port: PortConfig): ServicePort {
   return { name, protocol: protocolOf(port), targetPort, publishedPort };
 }
 
-/** Specs never change, and the same two are compared for each task of a service. */
-const comparisons = new WeakMap<EndpointSpec, WeakMap<EndpointSpec, boolean>>();
-
 export function isSameEndpointSpec(one: EndpointSpec, other: EndpointSpec): boolean {
-  const known = valueFor(comparisons, one, () => new WeakMap<EndpointSpec, boolean>());
-  return valueFor(known, other, () => equals(EndpointSpecSchema, one, other));
+  return one.mode === other.mode && areSamePorts(one.ports, other.ports);
+}
+
+/** Thousands of ports are compared for each task of a service. The library's `equals` takes a hundred times as long. */
+export function areSamePorts(one: readonly PortConfig[], other: readonly PortConfig[]): boolean {
+  if (one === other) return true;
+  return one.length === other.length && one.every((port, index) => isSamePort(port, other[index]));
+}
+
+function isSamePort(one: PortConfig, other: PortConfig | undefined): boolean {
+  return (
+    one.publishedPort === other?.publishedPort &&
+    one.targetPort === other.targetPort &&
+    one.protocol === other.protocol &&
+    one.publishMode === other.publishMode &&
+    one.name === other.name
+  );
 }
