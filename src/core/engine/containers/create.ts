@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import * as z from "zod";
 import { EngineError, hasCode } from "../../../lib/base/errors.ts";
 import { shortId } from "../../../lib/base/ids.ts";
@@ -89,6 +90,8 @@ export async function createContainer(
   checkLinks(spec, context.directory);
   const image = await context.images.toRun(spec.image);
   const merged = await withNamesMarked(context.networks, withImage(spec, image));
+  // Merging thousands of ports takes as long as storing them.
+  await nextTurn();
   await checkNetworks(context.networks, merged);
   const hostname = hostnameOf(context, spec, id, host);
   const process = mergeProcess(spec, image.config, hostname);

@@ -36,7 +36,7 @@ export const textMap = z
   );
 /** A set in Go's form: `{"80/tcp": {}}`. */
 export const textSet = z
-  .record(z.string(), z.looseObject({}).nullable())
+  .record(z.string(), z.object({}).nullable())
   .nullish()
   .transform((value): readonly string[] => Object.keys(value ?? {}));
 /** A list of strings, or a single string. */

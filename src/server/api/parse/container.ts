@@ -50,15 +50,17 @@ export function parseContainer(
   defaults: Defaults,
 ): { readonly spec: ContainerSpec; readonly warnings: readonly string[] } {
   if (json === undefined) throw invalid("invalid JSON: got EOF while reading request body");
-  decodeBody(containerBody, json);
+  const sent = decodeBody(containerBody, json);
   if (Object.keys(json ?? {}).length === 0) throw invalid("config cannot be empty in order to create a container");
   const raw = keepHostConfig.parse(
     asOfVersion(withFieldNames(containerBody, json) as Readonly<Record<string, unknown>>, version),
   );
-  const body = containerBody.parse(raw);
   const rawHost = raw.HostConfig ?? {};
+  // No version changes the ports, and there may be too many to parse them twice.
+  const body = containerBody.parse({ ...raw, ExposedPorts: null, HostConfig: null });
   refuseUnsupported(rawHost);
-  const host = body.HostConfig ?? hostConfigBody.parse({});
+  const PortBindings = sent.HostConfig?.PortBindings ?? {};
+  const host = { ...hostConfigBody.parse({ ...rawHost, PortBindings: null }), PortBindings };
   const requestedMode = host.NetworkMode === "" || host.NetworkMode === "default" ? "bridge" : host.NetworkMode;
   if (body.MacAddress !== "" && (requestedMode === "host" || requestedMode.startsWith("container:"))) {
     throw invalid("conflicting options: mac-address and the network mode");
@@ -86,7 +88,7 @@ export function parseContainer(
     stopSignal: body.StopSignal,
     stopTimeoutSeconds: body.StopTimeout,
     ...(healthcheck === undefined ? {} : { healthcheck }),
-    exposedPorts: [...new Set(parseExposed([...body.ExposedPorts, ...Object.keys(host.PortBindings)]))],
+    exposedPorts: [...new Set(parseExposed([...sent.ExposedPorts, ...Object.keys(host.PortBindings)]))],
     anonymousVolumes: body.Volumes,
     host: parseHost(host, defaults, version),
     networkMode,

@@ -24,9 +24,15 @@ export function parsePort(spec: string): {
 /** Expands exposed ports: ranges become single ports, each in the form `80/tcp`. */
 export function parseExposed(specs: readonly string[]): readonly string[] {
   return specs.flatMap((spec) => {
+    if (isPlainPort(spec)) return spec;
     const { protocol, first, last } = parsePort(spec);
     return Array.from({ length: last - first + 1 }, (_, i) => `${first + i}/${protocol}`);
   });
+}
+
+/** Whether the text is one valid port in the form `80/tcp`, in which the docker command sends each port of a range. */
+function isPlainPort(spec: string): boolean {
+  return /^[1-9]\d{0,4}\/(?:tcp|udp)$/.test(spec) && Number.parseInt(spec, 10) <= 65535;
 }
 
 /** Parses `HostConfig.PortBindings`. compat: an empty list means a binding to any free port. */

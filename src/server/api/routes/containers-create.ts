@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   type ContainerSpec,
   type ImageToRun,
@@ -21,11 +22,15 @@ export const containerCreateRoutes: readonly Route[] = [{ method: "POST", path: 
 
 async function create(call: Call, modules: ApiModules): Promise<Reply> {
   const settings = modules.settings();
-  const { spec, warnings } = parseContainer(checkListSizes(await call.json()), call.version, {
+  const json = checkListSizes(await call.json());
+  // Each pass over a range of ports may take tens of milliseconds.
+  await nextTurn();
+  const { spec, warnings } = parseContainer(json, call.version, {
     ...settings.containers,
     cgroupVersion: modules.host.cgroupVersion,
     runtimes: Object.keys(settings.runtimes),
   });
+  await nextTurn();
   refusePrivateDataRoot(spec, settings.dataRoot);
   const typed = call.query.text("name");
   const name = typed === "" ? undefined : parseContainerName(typed);
