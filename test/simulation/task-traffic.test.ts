@@ -255,7 +255,7 @@ async function observe(situation: Situation): Promise<Treatment> {
     virtualIp: balance(service, []).buckets.includes(address),
     virtualIpv6: balance(overIpv6(service), [], 6).buckets.includes(examined.ipv6),
     mesh: meshBucketsOf(service).includes(address),
-    ownPort: new PortOwners().put(service).some((key) => key.includes("9000")),
+    ownPort: new PortOwners().put(service).some((keys) => [...keys.values()].flat().includes("tcp 9000")),
     proxy: tasksOf(route, joined).some(isExamined),
     oldAssets: standbyTasksOf(route, joined).some(isExamined),
     keepsFlows: family.isBackend(address),

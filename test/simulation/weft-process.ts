@@ -73,7 +73,6 @@ export class WeftProcess {
       sweepPeers: (ns, signal) => this.#call(() => real.sweepPeers(ns, signal)),
       sweepSecurity: (ns, own, signal) => this.#call(() => real.sweepSecurity(ns, own, signal)),
       securityProblem: (ns) => real.securityProblem(ns),
-      lacksChain: (ns, table, chain) => real.lacksChain(ns, table, chain),
       tableMismatch: (ns, tables) => real.tableMismatch(ns, tables),
       tableError: (table) => real.tableError(table),
       loadModules: (feature) => real.loadModules(feature),

@@ -182,10 +182,6 @@ class InMemoryKernel implements FakeKernel {
     return undefined;
   }
 
-  lacksChain(): boolean {
-    return false;
-  }
-
   tableError(_table: NftTable): string | undefined {
     return undefined;
   }

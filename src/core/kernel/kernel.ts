@@ -54,8 +54,6 @@ export interface Kernel {
   acceptsTable(table: NftTable): Promise<boolean>;
   /** Reads whether these tables are loaded, and no outdated copy of a guard beside them. If not, says so for users. */
   tableMismatch(ns: Netns, tables: readonly NftTable[]): string | undefined;
-  /** Reads whether a table is loaded without one of its chains, as an earlier release may have left it. */
-  lacksChain(ns: Netns, table: Pick<NftTable, "family" | "name">, chain: string): boolean;
   /**
    * The counters of one of our tables: named ones by name, those of set and map elements as `SET KEY` with decimal
    * numbers (`stopped 4097`). An element without a counter has zero. Empty if there is no such table.
@@ -124,10 +122,7 @@ export interface Kernel {
    * gives the descriptor to `net` or `giveToDgram`, which then owns it. Non-blocking, close-on-exec.
    * @throws {KernelError} EADDRINUSE, EADDRNOTAVAIL, …
    */
-  openSocket(
-    ns: Netns,
-    socket: { readonly type: "udp" | "tcp" | "sctp"; readonly address: IpAddress; readonly portHostOrder: number },
-  ): number;
+  openSocket(ns: Netns, socket: SocketRequest): number;
   /**
    * Opens an unconnected, unbound socket inside a namespace. `icmp4` needs this process's group in ping_group_range.
    */
@@ -185,6 +180,14 @@ export interface FrameMatch {
   readonly offset: number;
   /** One of these must hold. There can be at most 85. */
   readonly anyOf: readonly { readonly mask: number; readonly value: number }[];
+}
+
+export interface SocketRequest {
+  readonly type: "udp" | "tcp" | "sctp";
+  readonly address: IpAddress;
+  readonly portHostOrder: number;
+  /** Whether a socket on `::` takes IPv4 too. The host's `net.ipv6.bindv6only` does not count either way. */
+  readonly isDualStack?: boolean;
 }
 
 /**
@@ -255,8 +258,6 @@ export interface Tuple {
   readonly destination: IpAddress | undefined;
   readonly sourcePort: number | undefined;
   readonly destinationPort: number | undefined;
-  /** The zone of this direction alone; 0 if it has none. */
-  readonly zone: number;
 }
 
 export interface TrackedConnection {

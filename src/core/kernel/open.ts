@@ -28,6 +28,7 @@ import {
   type Redirect,
   type RouteInfo,
   type SecurityAssociation,
+  type SocketRequest,
   type TcpConnection,
   type TrackedConnection,
   type UnboundSocket,
@@ -49,7 +50,7 @@ import { type ForeignChains, openForeignChains } from "./nftables/foreign.ts";
 import { isCopy } from "./nftables/guard-copies.ts";
 import { elementsInListing } from "./nftables/listing.ts";
 import { tableComment, tableId } from "./nftables/script.ts";
-import { commentOf, hasChain, ownedTables } from "./nftables/tables.ts";
+import { commentOf, ownedTables } from "./nftables/tables.ts";
 import { observeLinks, observePeers, observeRoutes } from "./observe.ts";
 import { OwnBridges } from "./own-bridges.ts";
 import { sendArpRequest } from "./probes/arp.ts";
@@ -62,7 +63,7 @@ import { addReturns, ensureRedirect, redirectsFrom, removeRedirect, setReturns }
 import { observeSecurityAssociations } from "./security/observe.ts";
 import { findSecurityProblem } from "./security/probe.ts";
 import { openIfAble, sweepSecurity } from "./security/sweep.ts";
-import { openBoundSocket, openUnboundSocket, type SocketRequest, sourceAddressFor } from "./sockets.ts";
+import { openBoundSocket, openUnboundSocket, sourceAddressFor } from "./sockets.ts";
 import { sweep, sweepPeers } from "./sweep.ts";
 import type { TcpWatch } from "./tcp-watch/model.ts";
 import { OwnSockets } from "./tcp-watch/own-sockets.ts";
@@ -193,11 +194,6 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     return stale && `another process keeps old rules in the nftables table ${tableId(stale)}. End it, or reboot`;
   }
 
-  lacksChain(ns: Netns, table: Pick<NftTable, "family" | "name">, chain: string): boolean {
-    const socket = this.#namespaces.get(ns).netfilter();
-    return commentOf(socket, table) !== undefined && !hasChain(socket, table, chain);
-  }
-
   tableError(table: NftTable): string | undefined {
     if (isDisabled(table)) return "WEFT_WITHOUT";
     return this.#checkNft("host", trialScript(table));
@@ -315,7 +311,8 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
   }
 
   openSocket(ns: Netns, socket: SocketRequest): number {
-    return this.#inside(ns, () => openBoundSocket(socket));
+    // The main thread is in the host's namespace, where a range of ports needs thousands of sockets.
+    return ns === "host" ? openBoundSocket(socket) : this.#inside(ns, () => openBoundSocket(socket));
   }
 
   sourceAddressFor(ns: Netns, destination: IpAddress): IpAddress | undefined {

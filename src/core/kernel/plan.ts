@@ -42,7 +42,7 @@ export function plan(
   for (const [key, object] of wanted) {
     const has = owned.get(key);
     if (has === undefined || !has.sure || !sameObject(has.object, object) || changes.takesAway(object)) {
-      changes.ensure(object, has?.sure === true && !changes.takesAway(object) ? has.object : undefined);
+      changes.ensure(object, changes.takesAway(object) ? undefined : has);
     }
   }
   return changes.steps();
@@ -52,8 +52,8 @@ export function plan(
 class Changes {
   readonly #removed: KernelObject[] = [];
   readonly #ensured: KernelObject[] = [];
-  /** The previous state of each object that is only changed, if it is certain. */
-  readonly #before = new Map<KernelObject, KernelObject>();
+  /** The previous state of each object that is only changed. */
+  readonly #before = new Map<KernelObject, Owned>();
   readonly #goneNamespaces = new Set<string>();
   readonly #goneLinks = new Set<string>();
 
@@ -63,7 +63,7 @@ class Changes {
     if (object.kind === "link") for (const key of linkKeys(object.ns, object.link)) this.#goneLinks.add(key);
   }
 
-  ensure(object: KernelObject, before?: KernelObject): void {
+  ensure(object: KernelObject, before?: Owned): void {
     this.#ensured.push(object);
     if (before !== undefined) this.#before.set(object, before);
   }
@@ -183,7 +183,7 @@ function ensuring(object: KernelObject): readonly KernelStep[] {
 function nftSteps(
   removed: readonly KernelObject[],
   ensured: readonly KernelObject[],
-  before: ReadonlyMap<KernelObject, KernelObject>,
+  before: ReadonlyMap<KernelObject, Owned>,
 ): readonly NftStep[] {
   const drafts = new Map<string, NftDraft>();
   const draftOf = (ns: Netns): NftDraft => {
@@ -251,14 +251,15 @@ function removeGroup(draft: NftDraft, group: NftElements): void {
   for (const element of [...group.parts.values()].flat()) groups.removeElements.push(element);
 }
 
-function ensureGroup(draft: NftDraft, group: NftElements, before: KernelObject | undefined): void {
+function ensureGroup(draft: NftDraft, group: NftElements, before: Owned | undefined): void {
   const groups = groupsOf(draft);
   groups.ensured.push(group);
 
-  const change = changeOf(before?.kind === "nft-elements" ? before.group : undefined, group);
+  const change = changeOf(before?.object.kind === "nft-elements" ? before.object.group : undefined, group);
+  const ensured = before?.sure === false ? [...group.parts.values()].flat() : change.ensured;
   // A group can have more elements than a call can have arguments.
   for (const element of change.removed) groups.removeElements.push(element);
-  for (const element of change.ensured) groups.ensureElements.push(element);
+  for (const element of ensured) groups.ensureElements.push(element);
 }
 
 function removesTableOf({ removeTables }: NftDraft, { family, table }: NftElement | NftElements): boolean {

@@ -2,6 +2,7 @@ import { KeyedMutex } from "../../lib/base/async.ts";
 import { crashPoint } from "../../lib/base/crash-point.ts";
 import { InvariantError } from "../../lib/base/errors.ts";
 import { type Claim, Claims, tags } from "./claims.ts";
+import { type Group, withFormerElements } from "./element-groups.ts";
 import { serveUrgentSockets } from "./ffi/urgent-sockets.ts";
 import { type KernelObject, type Netns, type NftElement, nsKey, objectKey } from "./model.ts";
 import { type Applied, type Appliers, ensuredBy, type KernelStep, removedBy, type StepContext } from "./ops.ts";
@@ -110,6 +111,7 @@ export class Reconciler {
       const ensured = ensuredBy(step);
       const removed = removedBy(step);
       const adopts = this.#adopts(unit, step);
+      const formerGroups = this.#formerGroups(unit, ensured);
       // The object may be incomplete until the step is done.
       for (const object of ensured) {
         this.claims.record(unit, object, false);
@@ -117,8 +119,15 @@ export class Reconciler {
         serveUrgentSockets();
       }
       for (const object of removed) this.#leave(unit, object);
-      const applying = applyStep(this.#appliers, step, adopts ? { ...context, isRepair: true } : context);
-      const applied = applying instanceof Promise ? await applying : applying;
+      let applied: Applied | undefined;
+      try {
+        const applying = applyStep(this.#appliers, step, adopts ? { ...context, isRepair: true } : context);
+        applied = applying instanceof Promise ? await applying : applying;
+      } catch (error) {
+        // The next plan must still remove what these groups had before.
+        for (const [former, next] of formerGroups) this.claims.record(unit, withFormerElements(next, former), false);
+        throw error;
+      }
       for (const object of removed) {
         this.claims.forget(unit, object);
         serveUrgentSockets();
@@ -129,6 +138,15 @@ export class Reconciler {
       if (applied?.fresh === true) result.fresh.push(...ensured);
       crashPoint(step.kind);
     }
+  }
+
+  /** The groups of elements that these objects replace, each with its successor. */
+  #formerGroups(unit: string, ensured: readonly KernelObject[]): readonly (readonly [Group, Group])[] {
+    return ensured.flatMap((next) => {
+      if (next.kind !== "nft-elements") return [];
+      const former = this.claims.of(unit).get(objectKey(next))?.object;
+      return former?.kind === "nft-elements" ? [[former, next] as const] : [];
+    });
   }
 
   /**

@@ -14,19 +14,11 @@ import {
   setSocketOption,
   socketOption,
 } from "./ffi/libc.ts";
-import type { UnboundSocket } from "./kernel.ts";
+import type { SocketRequest, UnboundSocket } from "./kernel.ts";
 
 const SO_REUSEADDR: readonly [number, number] = [1, 2];
 const IPV6_V6ONLY: readonly [number, number] = [41, 26];
 const listenBacklog = 511;
-
-export interface SocketRequest {
-  readonly type: "udp" | "tcp" | "sctp";
-  readonly address: IpAddress;
-  readonly portHostOrder: number;
-  /** Whether a socket on `::` takes IPv4 too. The host's `net.ipv6.bindv6only` does not count either way. */
-  readonly isDualStack?: boolean;
-}
 
 const IPPROTO_ICMP = 1;
 const IPPROTO_SCTP = 132;

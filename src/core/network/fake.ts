@@ -114,7 +114,6 @@ function withSockets(kernel: Kernel, openSocket: Kernel["openSocket"] = () => op
     sweepSecurity: (ns, own, signal) => kernel.sweepSecurity(ns, own, signal),
     loadModules: (feature) => kernel.loadModules(feature),
     securityProblem: (ns) => kernel.securityProblem(ns),
-    lacksChain: (ns, table, chain) => kernel.lacksChain(ns, table, chain),
     tableMismatch: (ns, tables) => kernel.tableMismatch(ns, tables),
     tableError: (table) => kernel.tableError(table),
     acceptsTable: (table) => kernel.acceptsTable(table),

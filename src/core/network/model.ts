@@ -135,7 +135,8 @@ export interface TaskEndpoint extends TaskSettings {
 
 /** All ports that the routing mesh leads to a task. */
 export function meshPortsOf(task: TaskEndpoint | undefined): readonly ServicePort[] {
-  return [...(task?.ingressPorts ?? []), ...(task?.limitedPorts ?? [])];
+  const { ingressPorts = [], limitedPorts } = task ?? {};
+  return limitedPorts === undefined ? ingressPorts : [...ingressPorts, ...limitedPorts];
 }
 
 /** A task's own node reports this of it: it is not healthy yet, it is, or it is about to stop. */

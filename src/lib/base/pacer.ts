@@ -42,3 +42,17 @@ export class Turns {
     return this.#last;
   }
 }
+
+/** Calls `body` for each item, and gives the event loop a turn after `itemsPerTurn`. Fewer are done before it returns. */
+export async function forEachInTurns<T>(
+  items: Iterable<T>,
+  itemsPerTurn: number,
+  body: (item: T) => void,
+): Promise<void> {
+  let count = 0;
+  for (const item of items) {
+    if (count > 0 && count % itemsPerTurn === 0) await nextTurn();
+    body(item);
+    count += 1;
+  }
+}

@@ -32,7 +32,6 @@ test("matches() is exact where the kernel did not filter", () => {
     destination: parseIp(destination),
     sourcePort: 1000,
     destinationPort,
-    zone: 0,
   });
   const flow: Connection = {
     family: 2,

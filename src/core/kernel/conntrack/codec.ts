@@ -22,7 +22,7 @@ const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, PROTOINFO: 4, MARK: 8, I
 const CTA_FILTER = { ORIG_FLAGS: 1, REPLY_FLAGS: 2 } as const;
 /** Which fields of a tuple a filter compares; the numbers are bits (net/netfilter/nf_conntrack_netlink.c). */
 const CTA_FILTER_FLAG = { IP_SRC: 1 << 0, PROTO_NUM: 1 << 3, PROTO_DST_PORT: 1 << 5 } as const;
-const CTA_TUPLE = { IP: 1, PROTO: 2, ZONE: 3 } as const;
+const CTA_TUPLE = { IP: 1, PROTO: 2 } as const;
 const CTA_IP = { V4_SRC: 1, V4_DST: 2, V6_SRC: 3, V6_DST: 4 } as const;
 const CTA_PROTO = { NUM: 1, SRC_PORT: 2, DST_PORT: 3 } as const;
 const NLA_F_NESTED = 0x8000;
@@ -189,7 +189,6 @@ function decodeTuple(tuple: Attributes): Tuple {
     destination: address(CTA_IP.V4_DST, CTA_IP.V6_DST),
     sourcePort: protocol?.u16be(CTA_PROTO.SRC_PORT),
     destinationPort: protocol?.u16be(CTA_PROTO.DST_PORT),
-    zone: tuple.u16be(CTA_TUPLE.ZONE) ?? 0,
   };
 }
 

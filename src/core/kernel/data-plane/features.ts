@@ -36,9 +36,6 @@ export function requireHeaderWrites(kernel: Checker, cannot: string): void {
     throw new EngineError("unsupported", `this host cannot ${cannot}: ${headerWritesForbidden}`);
 }
 
-/** Whether the key of a set may combine fields that have no name. nftables 1.0.2 cannot. */
-export const canJoinRawFields = probe("set probe { typeof @th,64,16 . @th,80,16; }", "variable sized");
-
 /** Whether connection tracking has zones (CONFIG_NF_CONNTRACK_ZONES). */
 export const hasConntrackZones = probe(chain("probe", ["ct original zone set 1"]), "not supported");
 

@@ -60,10 +60,12 @@ export interface DatagramFlow {
 
 /** IP_PKTINFO and IPV6_RECVPKTINFO, and where their control messages have the index of the interface. */
 const packetInfo = { 4: { option: [0, 8], indexAt: 16 }, 6: { option: [41, 49], indexAt: 32 } } as const;
+/** The first bytes of an IPv4 address on an IPv6 socket (RFC 4291 s2.5.5.2). */
+const mappedPrefix = Buffer.from("00000000000000000000ffff", "hex");
 
 /**
  * Like `serveDatagrams`, for a socket that may be bound to all addresses, and any number of replies. Node's own sockets
- * would reply from the address that routes to the client.
+ * would reply from the address that routes to the client. IPv4 datagrams to an IPv6 socket are dropped.
  */
 export function serveDatagramFlows(
   fd: number,
@@ -75,6 +77,7 @@ export function serveDatagramFlows(
   setSocketOption("request the destination address of datagrams", fd, option, 1);
   const passOn: BatchHandler = (received, sendAll) => {
     for (const { bytes, peer, control: info } of received) {
+      if (family === 6 && mappedPrefix.compare(peer, 8, 20) === 0) continue;
       const isMulticast = family === 6 && info?.[16] === 0xff;
       // Without an interface, the reply is routed like any other packet.
       const control = isMulticast ? undefined : info?.fill(0, indexAt, indexAt + 4);

@@ -227,15 +227,17 @@ export function listenSocket(step: string, fd: number, backlog: number): void {
   checked(step, call("listen", fd, backlog));
 }
 
+/** A new typed array would cost more than the system call. */
+const optionValue = Buffer.alloc(4);
+
 export function setSocketOption(
   step: string,
   fd: number,
   option: readonly [level: number, name: number],
   value: number,
 ): void {
-  const bytes = new Uint8Array(4);
-  new DataView(bytes.buffer).setInt32(0, value, true);
-  checked(step, call("setsockopt", fd, option[0], option[1], bytes, 4));
+  optionValue.writeInt32LE(value | 0);
+  checked(step, call("setsockopt", fd, option[0], option[1], optionValue, 4));
 }
 
 /** Connects a datagram socket, and returns its local address; undefined if the kernel refuses the destination. */

@@ -35,7 +35,8 @@ export class NftApplier {
       const work = { ...step, ensureTables: tables, removeElements };
       const claimed = tables.flatMap((table) => context.elementsOf(step.ns, table));
       const leaving = new Set(claimed.length === 0 ? [] : step.removeElements.map(elementId));
-      const kept = claimed.filter((element) => !leaving.has(elementId(element)));
+      const coming = new Set(claimed.length === 0 ? [] : step.ensureElements);
+      const kept = claimed.filter((element) => !coming.has(element) && !leaving.has(elementId(element)));
       const seed = randomInt(2 ** 30);
       const script = transaction(work, [...carried, ...kept], isThere, seed);
       if (script === "") return;

@@ -28,9 +28,8 @@ export function transaction(
 ): string {
   const anew = new Set(step.ensureTables.map(tableId));
   const leaving = step.removeElements.filter((element) => !anew.has(tableIdOf(element)));
-  const coming = new Map<string, NftElement>();
-  for (const element of [...carried, ...step.ensureElements]) coming.set(elementId(element), element);
-  const counting = [...coming.values()].filter(({ roundRobin }) => roundRobin !== undefined);
+  const coming = withCarried(step.ensureElements, carried);
+  const counting = coming.filter(({ roundRobin }) => roundRobin !== undefined);
   const unused = new Set(leaving.flatMap((one) => ownChain(one) ?? [])).difference(new Set(counting.map(ownChain)));
   return [
     ...elementCommands("delete", leaving),
@@ -42,8 +41,16 @@ export function transaction(
       `table ${table.family} ${table.name} {\ncomment "${tableComment(table)}"\n${table.body}\n}`,
     ]),
     ...counting.flatMap((element) => chainCommands(element, { seed, mayExist: !anew.has(tableIdOf(element)) })),
-    ...elementCommands("add", [...coming.values()]),
+    ...elementCommands("add", coming),
   ].join("\n");
+}
+
+/** The step's elements replace those that are carried over. */
+function withCarried(ensured: readonly NftElement[], carried: readonly NftElement[]): readonly NftElement[] {
+  if (carried.length === 0) return ensured;
+  const byId = new Map<string, NftElement>();
+  for (const element of [...carried, ...ensured]) byId.set(elementId(element), element);
+  return [...byId.values()];
 }
 
 function chainCommands(

@@ -1,21 +1,37 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../lib/base/clock.ts";
-import { anyAddress, familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
+import { familyOf, type IpAddress, type IpFamily, isUnspecified } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
-import { baseChain, chain, type Kernel, type KernelObject, nftLines, nftTables } from "../../kernel/mod.ts";
+import {
+  baseChain,
+  chain,
+  inGroups,
+  type Kernel,
+  type KernelObject,
+  nftLines,
+  nftTables,
+  type Part,
+  partOf,
+} from "../../kernel/mod.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
+import { blockOf, firstInBlock, portsPerBlock } from "../port-blocks.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
+import type { HostPortNumber } from "../portmapping/reservations.ts";
+import type { ServiceSettings } from "../service-settings.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
 
 interface FloatingPortsDeps {
   readonly kernel: Pick<Kernel, "reconcile">;
-  readonly hostPorts: Pick<HostPorts, "changes" | "bindings">;
+  readonly hostPorts: Pick<HostPorts, "changes" | "bindingsOn">;
   readonly settings: Pick<SettingsTable, "all" | "changes">;
   readonly hasIpv6: boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
+
+type Exclusive = NonNullable<ServiceSettings["exclusive"]>;
 
 const tableName = nftTables.floating.name;
 const unit = "floating/ports";
@@ -29,6 +45,11 @@ export class FloatingPorts implements AsyncDisposable {
   readonly #loop: KeyedLoop<string>;
   readonly #listening = new DisposableStack();
   #addresses: readonly IpAddress[] = [];
+  /** The elements for each block of the host's ports. */
+  readonly #blocks = new Map<string, Part>();
+  /** One port of each block that has changed since. */
+  readonly #changed = new Map<string, HostPortNumber>();
+  #exclusive: { readonly services: readonly Exclusive[]; readonly part: Part } | undefined;
 
   constructor(deps: FloatingPortsDeps) {
     this.#deps = deps;
@@ -39,8 +60,14 @@ export class FloatingPorts implements AsyncDisposable {
         deps.log.error("cannot filter the ports of floating addresses, trying again", { error }),
       keysPerTurn: 1,
     });
-    const onChange = () => this.#loop.mark(this.#addresses.length > 0 ? [unit] : []);
-    this.#listening.use(deps.hostPorts.changes.listen(onChange));
+    const onChange = () => {
+      if (this.#addresses.length > 0) this.#loop.mark([unit]);
+    };
+    const onPortChange = (port: HostPortNumber) => {
+      this.#changed.set(blockOf(port.protocol, port.hostPort), port);
+      onChange();
+    };
+    this.#listening.use(deps.hostPorts.changes.listen(onPortChange));
     this.#listening.use(deps.settings.changes.listen(onChange));
   }
 
@@ -63,48 +90,65 @@ export class FloatingPorts implements AsyncDisposable {
 
   #objects(): readonly KernelObject[] {
     if (this.#addresses.length === 0) return [];
-    const { hostPorts, settings, hasIpv6 } = this.#deps;
-    const exclusive = [...settings.all()].flatMap(({ exclusive: one }) =>
-      (one?.ports ?? []).map((port) => ({
-        port: joined(port.protocol, port.publishedPort),
-        addresses: one?.addresses ?? [],
-      })),
-    );
-    return (hasIpv6 ? ([4, 6] as const) : ([4] as const)).flatMap((family) => {
-      const { ip } = nftKeywords(family);
-      const inFamily = (addresses: readonly IpAddress[]) => addresses.filter((address) => familyOf(address) === family);
-      const elements = (set: string, keys: readonly string[]) =>
-        [...new Set(keys)].map(
-          (key): KernelObject => ({
-            kind: "nft-element",
-            ns: "host",
-            element: { family: ip, table: tableName, set, key },
-          }),
-        );
-      const published = hostPorts.bindings().filter(({ hostAddress }) => hostAddress === anyAddress[family]);
-      return [
-        {
-          kind: "nft-table",
-          ns: "host",
-          table: { family: ip, name: tableName, body: tableBody(family), isGuard: true },
-        },
-        ...(family === 4 ? exclusive.map(({ port }) => hostElement(4, "exclusive", port)) : []),
-        ...elements("floating", inFamily(this.#addresses)),
-        ...elements(
-          "published",
-          published.map(({ protocol, hostPort }) => joined(protocol, hostPort)),
-        ),
-        ...elements(
-          "exclusive",
-          exclusive.map(({ port }) => port),
-        ),
-        ...elements(
-          "allowed",
-          exclusive.flatMap(({ port, addresses }) => inFamily(addresses).map((one) => joined(one, port))),
-        ),
-      ];
+
+    for (const [name, port] of this.#changed) this.#blocks.set(name, partOf(this.#publishedInBlockOf(port)));
+    this.#changed.clear();
+
+    const services = [...this.#deps.settings.all()].flatMap(({ exclusive }) => exclusive ?? []);
+    if (this.#exclusive === undefined || !isDeepStrictEqual(this.#exclusive.services, services)) {
+      this.#exclusive = { services, part: partOf(exclusiveElements(services, this.#families)) };
+    }
+
+    const addresses = this.#addresses.filter((address) => this.#families.includes(familyOf(address)));
+    return [
+      ...this.#families.map(floatingTable),
+      ...addresses.map((address) => floatingElement(familyOf(address), "floating", address)),
+      ...inGroups(unit, new Map([...this.#blocks, ["exclusive", this.#exclusive.part]])),
+    ];
+  }
+
+  get #families(): readonly IpFamily[] {
+    return this.#deps.hasIpv6 ? [4, 6] : [4];
+  }
+
+  #publishedInBlockOf({ protocol, hostPort }: HostPortNumber): readonly KernelObject[] {
+    const numbers = Array.from({ length: portsPerBlock }, (_, index) => firstInBlock(hostPort) + index);
+    return numbers.flatMap((number) => {
+      const bindings = this.#deps.hostPorts.bindingsOn({ protocol, hostPort: number });
+      const wildcards = bindings.map(({ hostAddress }) => hostAddress).filter(isUnspecified);
+      const families = this.#families.filter((family) => wildcards.map(familyOf).includes(family));
+      return families.map((family) => floatingElement(family, "published", joined(protocol, number)));
     });
   }
+}
+
+/** The elements for the ports of services with `weft.address`. */
+function exclusiveElements(services: readonly Exclusive[], families: readonly IpFamily[]): readonly KernelObject[] {
+  const addressesByPort = new Map<string, ReadonlySet<IpAddress>>();
+  for (const { ports, addresses } of services) {
+    for (const { protocol, publishedPort } of ports) {
+      const port = joined(protocol, publishedPort);
+      addressesByPort.set(port, new Set([...(addressesByPort.get(port) ?? []), ...addresses]));
+    }
+  }
+
+  return [...addressesByPort].flatMap(([port, addresses]) => {
+    const allowed = [...addresses].filter((address) => families.includes(familyOf(address)));
+    return [
+      hostElement(4, "exclusive", port),
+      ...families.map((family) => floatingElement(family, "exclusive", port)),
+      ...allowed.map((address) => floatingElement(familyOf(address), "allowed", joined(address, port))),
+    ];
+  });
+}
+
+function floatingElement(family: IpFamily, set: string, key: string): KernelObject {
+  return { kind: "nft-element", ns: "host", element: { family: nftKeywords(family).ip, table: tableName, set, key } };
+}
+
+function floatingTable(family: IpFamily): KernelObject {
+  const table = { family: nftKeywords(family).ip, name: tableName, body: tableBody(family), isGuard: true };
+  return { kind: "nft-table", ns: "host", table };
 }
 
 /**

@@ -1,6 +1,7 @@
 // The elements that the mesh's table takes over from the one that the previous weftd has left in the kernel. Pure.
 import { type NftElement, withRoundRobin } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
+import { portOfKey } from "./mesh-port.ts";
 import { poolId } from "./pools.ts";
 
 export function inheritElements(listed: readonly NftElement[]): readonly NftElement[] {
@@ -46,8 +47,5 @@ function withOwnPool(element: NftElement): readonly NftElement[] {
 }
 
 function poolOf([protocol, port]: readonly string[]): string {
-  return poolId({
-    protocol: protocol === "udp" || protocol === "sctp" ? protocol : "tcp",
-    publishedPort: Number(port),
-  });
+  return poolId(portOfKey(`${protocol} ${port}`));
 }

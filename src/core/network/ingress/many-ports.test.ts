@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { parseCidr } from "../../../lib/base/ip.ts";
 import { openFakeKernel } from "../../kernel/mod.ts";
 import type { ServicePort } from "../model.ts";
+import { portsPerBlock } from "../port-blocks.ts";
 import type { ReserveRequest } from "../portmapping/host-ports.ts";
 import { host, inside, open, record, sandbox, type World } from "./testing.ts";
 
@@ -41,7 +42,7 @@ function countInSandbox({ kernel }: World): number {
 
 test("each port leads to the tasks that have it, after any history of tasks and restarts", async () => {
   // Each service has its own numbers. The lists overlap, cross blocks, and are on both sides of the limit for own pools.
-  const list = fc.record({ first: fc.integer({ min: 50, max: 70 }), count: fc.constantFrom(1, 3, 16, 17, 40) });
+  const list = fc.record({ first: fc.integer({ min: 114, max: 134 }), count: fc.constantFrom(1, 3, 16, 17, 40) });
   const start = fc.record({ task: fc.integer({ min: 5, max: 9 }), service: fc.constantFrom(0, 1), list });
   const stop = fc.record({ task: fc.integer({ min: 5, max: 9 }), list: fc.constant(undefined) });
   const history = fc.array(fc.oneof(start, start, stop, fc.constant("settle"), fc.constant("restart")), {
@@ -115,7 +116,7 @@ test("a service does not wait for another one's thousands of ports", async () =>
   startTask(world, 6, "small", udpPorts(53, 1));
   await world.mesh.settle();
   const position = [...world.taken].indexOf("mesh udp 53");
-  assert.ok(position >= 0 && position <= 128, `it was number ${position}`);
+  assert.ok(position >= 0 && position <= portsPerBlock, `it was number ${position}`);
 });
 
 test("a port that is in use holds up no other, and only it is tried again", async (t) => {

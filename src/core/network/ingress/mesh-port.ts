@@ -6,3 +6,8 @@ export type MeshPort = Pick<ServicePort, "protocol" | "publishedPort">;
 export function portKey({ protocol, publishedPort }: MeshPort): string {
   return `${protocol} ${publishedPort}`;
 }
+
+export function portOfKey(key: string): MeshPort {
+  const [protocol, number] = key.split(" ");
+  return { protocol: protocol === "udp" || protocol === "sctp" ? protocol : "tcp", publishedPort: Number(number) };
+}

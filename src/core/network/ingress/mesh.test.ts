@@ -118,7 +118,7 @@ test("one that drains has no bucket; while all do, calls wait", () => {
 test("where two services say they have a port, the one with tasks has it, and of those the last", () => {
   const owners = new PortOwners();
   const old = service({ serviceId: "old" }, "10.0.0.5");
-  assert.deepEqual(owners.put(old), ["tcp 8080"]);
+  assert.deepEqual(owners.put(old).at(-1), new Map([["tcp 7936", ["tcp 8080"]]]));
   owners.put(service({ serviceId: "new" }, "10.0.0.6"));
   assert.equal(owners.ownerOf("tcp 8080")?.service.serviceId, "new");
   owners.put({ ...old, serviceId: "new", backends: [] });
@@ -147,7 +147,7 @@ const task = testEndpoint(testNetwork("ingress", { ingress: true }, "10.0.0.0/24
 test("a task leads the published port to its own, and lets in one that is the same", () => {
   const described = meshTaskOf(task, { path: "/ns/t", named: [] });
   assert.ok(described !== undefined);
-  const tracking = { findsListeners: true, hasZones: true, joinsRawFields: true, writesHeaders: true, open: [] };
+  const tracking = { findsListeners: true, hasZones: true, writesHeaders: true, open: [] };
   assert.deepEqual(elements(taskObjects(described, tracking), "redirects"), ["tcp . 8080 : 10.0.0.5 . 80"]);
   assert.deepEqual(elements(taskObjects(described, tracking), "unchanged"), []);
   const same = taskObjects({ ...described, ports: [http, { ...http, publishedPort: 80 }] }, tracking);
@@ -302,7 +302,7 @@ test("UDP flows through the sandbox end with their ingress network", async (t) =
 });
 
 test("UDP flows that began before a port was published end also if the kernel refused the port at first", async (t) => {
-  const [kernel, refusals] = [openFakeKernel(), new Map([["mesh/ports/udp 8064", 1]])];
+  const [kernel, refusals] = [openFakeKernel(), new Map([["mesh/ports/udp 7936", 1]])];
   const flush = t.mock.method(kernel, "flushConntrack");
   const { services, mesh, sync, advanceInTurns } = await open(kernel, refusals);
   const searched = () => new Set(flush.mock.calls.map(({ arguments: [ns] }) => ns));
@@ -376,7 +376,7 @@ test("taking the mesh down goes on where the kernel refused", async () => {
   sync();
   services.set("n", "a", record("a", "10.0.0.5"));
   await mesh.settle();
-  refusals.set("mesh/ports/tcp 8064", 1);
+  refusals.set("mesh/ports/tcp 7936", 1);
   await assert.rejects(mesh.close("n", signal), /refused/);
   assert.deepEqual([...taken], ["mesh tcp 8080"]);
   await mesh.close("n", signal);

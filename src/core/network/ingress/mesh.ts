@@ -6,18 +6,18 @@ import { messageOf } from "../../../lib/base/errors.ts";
 import type { Cidr } from "../../../lib/base/ip.ts";
 import { Pacer } from "../../../lib/base/pacer.ts";
 import type { InheritedState } from "../inherited-state.ts";
+import { portsPerBlock } from "../port-blocks.ts";
 import { flushFlowsIn } from "../portmapping/flush-flows.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
 import type { PeerTable } from "../swarm.ts";
 import { type EntryDeps, Ipv6Error, MeshEntry } from "./entry.ts";
 import { MeshFlows } from "./flows.ts";
-import { portKey } from "./mesh-port.ts";
 import { hasSameInterfaces, type MeshSandbox } from "./mesh-sandbox.ts";
-import { type MeshContext, type PortBlockDeps, portsPerBlock } from "./port-block.ts";
+import type { MeshContext, PortBlockDeps } from "./port-block.ts";
 import { PortBlocks } from "./port-blocks.ts";
 import { portLimitOf } from "./port-limit.ts";
 import { PortOwners } from "./port-owners.ts";
-import { cutClosedFlows, isLimited, type PublishedMeshPort } from "./published-port.ts";
+import { cutClosedFlows, type PublishedMeshPort } from "./published-port.ts";
 import { TaskSubnets } from "./task-subnets.ts";
 
 export interface MeshDeps extends EntryDeps, PortBlockDeps {
@@ -169,7 +169,7 @@ export class RoutingMesh implements AsyncDisposable {
     this.#opened = opened;
     stack.use(services.watch(networkId, (service) => this.#changed(opened, service)));
     for (const service of services.services(networkId)) this.#changed(opened, service);
-    stack.use(hostPorts.limitChanges.listen(() => ports.mark(limitedKeysOf(ports))));
+    stack.use(hostPorts.limitChanges.listen(() => ports.markLimited()));
     stack.use(peerTable.watchAbandoned?.(networkId, (task) => opened.flows.abandoned(task)));
     stack.use(inherited.whenReplaceable(networkId, () => this.#release(opened)));
     stack.use(inherited.whenSweepable(networkId, () => void this.#sweep(opened))); // logs its own failure
@@ -209,9 +209,4 @@ export class RoutingMesh implements AsyncDisposable {
       if (!opened.stack.disposed) log.warn("cannot remove stale published ports", { error });
     }
   }
-}
-
-function limitedKeysOf(ports: PortBlocks): readonly string[] {
-  const limited = ports.published().filter(isLimited);
-  return limited.map(({ port }) => portKey(port));
 }

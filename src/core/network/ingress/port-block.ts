@@ -3,14 +3,14 @@ import { messageOf } from "../../../lib/base/errors.ts";
 import { type IpFamily, isLinkLocal, isLoopback } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Pacer } from "../../../lib/base/pacer.ts";
-import type { Kernel, KernelObject } from "../../kernel/mod.ts";
+import { inGroups, type Kernel, type KernelObject, type Part, partOf } from "../../kernel/mod.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
-import type { RelayRequest } from "../portmapping/host-ports.ts";
+import type { RelayHooks } from "../portmapping/port-servers.ts";
 import type { ServiceState } from "../services/service-table.ts";
 import type { MeshEntry } from "./entry.ts";
 import type { MeshFlows } from "./flows.ts";
-import { type MeshPort, portKey } from "./mesh-port.ts";
+import { type MeshPort, portKey, portOfKey } from "./mesh-port.ts";
 import type { MeshSandbox } from "./mesh-sandbox.ts";
 import { balancePorts, type Ipv6Coverage, ipv6CoverageOf } from "./port-desired.ts";
 import { portLimitOf } from "./port-limit.ts";
@@ -34,7 +34,7 @@ export interface PortBlockDeps extends ReservationDeps {
   readonly log: Log;
   readonly catalogue?: Pick<Catalogue, "networks">;
   /** Must limit a port's clients before it opens. */
-  readonly policy?: Pick<NetworkPolicy, "setMeshPort">;
+  readonly policy?: Pick<NetworkPolicy, "openMeshPorts" | "closeMeshPorts">;
   /** Whether the host's own input rules decide who reaches published ports. */
   readonly obeyingFamilies: readonly IpFamily[];
 }
@@ -50,16 +50,8 @@ export interface MeshContext {
   readonly pacer: Pacer;
 }
 
-/** A pass over so many ports holds the main thread for some ten milliseconds. */
-export const portsPerBlock = 128;
 /** A service's own transaction takes as long as so many ports. */
 const portsPerService = 8;
-
-/** The block of a port, by their keys: `udp 10001` is in `udp 9984`. */
-export function blockOf(key: string): string {
-  const [protocol, port] = key.split(" ");
-  return `${protocol} ${Number(port) - (Number(port) % portsPerBlock)}`;
-}
 
 /** The work of one pass on the ports that have changed, by their keys. Ports that are in neither stay as they are. */
 interface Pass {
@@ -79,11 +71,11 @@ export class PortBlock {
   readonly #deps: PortBlockDeps;
   readonly #context: MeshContext;
   readonly #unit: string;
-  readonly #changed = new Set<string>();
-  /** The published ports that the kernel has accepted. A refused change may have left anything there. */
-  readonly #programmed = new WeakSet<PublishedMeshPort>();
+  readonly #changed = new Set<readonly string[]>();
+  /** The published ports whose last change the kernel has not accepted. It may have left anything there. */
+  readonly #doubtful = new Set<string>();
   /** The objects of each service's ports, so that a change plans only its own service. */
-  #objects: ReadonlyMap<ServiceState, readonly KernelObject[]> = new Map();
+  #parts: ReadonlyMap<ServiceState, Part> = new Map();
 
   constructor(deps: PortBlockDeps, context: MeshContext, key: string) {
     this.#deps = deps;
@@ -91,13 +83,17 @@ export class PortBlock {
     this.#unit = `mesh/ports/${key}`;
   }
 
-  mark(key: string): void {
-    this.#changed.add(key);
+  mark(keys: readonly string[]): void {
+    this.#changed.add(keys);
+  }
+
+  limitedKeys(): readonly string[] {
+    return [...this.published].filter(([, port]) => isLimited(port)).map(([key]) => key);
   }
 
   /** Brings the marked ports into the kernel. Failures are logged and kept in `refused`. Calls must not overlap. */
   async program(signal: AbortSignal): Promise<void> {
-    const keys = [...new Set([...this.#changed, ...this.refused.keys()])];
+    const keys = [...new Set([...this.#changed, [...this.refused.keys()]].flat())];
     this.#changed.clear();
     if (keys.length === 0) return;
 
@@ -108,6 +104,7 @@ export class PortBlock {
     } catch (error) {
       signal.throwIfAborted();
       for (const key of keys) pass.errors.set(key, error);
+      for (const key of pass.opening.keys()) this.#doubtful.add(key);
     }
     this.#report(pass.errors);
   }
@@ -115,7 +112,7 @@ export class PortBlock {
   /** Unpublishes all ports. Idempotent. */
   async close(signal: AbortSignal): Promise<void> {
     await this.#deps.kernel.reconcile(this.#unit, [], signal);
-    const keys = [...this.published.keys()];
+    const keys = [...this.published.keys(), ...this.refused.keys()];
     await this.#release(keys);
     await this.#context.pacer.spent(keys.length);
   }
@@ -126,13 +123,16 @@ export class PortBlock {
     for (const key of keys) {
       const owner = this.#context.owners.ownerOf(key);
       if (owner !== undefined) owned.push(owner);
-      else if (this.published.has(key)) pass.closing.add(key);
+      else pass.closing.add(key);
     }
 
     for (const [service, owners] of Map.groupBy(owned, ({ service }) => service)) {
       const ports = owners.map(({ port }) => port);
       try {
-        await this.#limitClients(service, ports);
+        await this.#deps.policy?.openMeshPorts(
+          service.serviceId,
+          ports.flatMap((port) => versionsOf(portKey(port), service)[0] ?? []),
+        );
         await this.#reserveAll(service, { ports, pass }, signal);
         await this.#context.subnets.ensure(service, signal);
       } catch (error) {
@@ -140,15 +140,6 @@ export class PortBlock {
       }
       await this.#context.pacer.spent(portsPerService + ports.length);
     }
-  }
-
-  /** Ports that are set together share one change of the policy's table. */
-  async #limitClients(service: ServiceState, ports: readonly MeshPort[]): Promise<void> {
-    const limiting = ports.map(portKey).map((key) => {
-      const [called] = versionsOf(key, service);
-      return this.#deps.policy?.setMeshPort(key, called && { ...called, serviceId: service.serviceId });
-    });
-    await Promise.all(limiting);
   }
 
   async #reserveAll(
@@ -203,9 +194,9 @@ export class PortBlock {
     for (const [key, next] of this.published) {
       if (!pass.opening.has(key)) continue;
       const before = earlier.get(key);
-      this.#serve(next, before);
-      cutStaleFlows(flows, before !== undefined && this.#programmed.has(before) ? before : undefined, next);
-      this.#programmed.add(next);
+      const known = this.#doubtful.delete(key) ? undefined : before;
+      if (known?.bindings !== next.bindings) await this.#serve(next, before);
+      cutStaleFlows(flows, known, next);
       if (before !== undefined && hasMoved(before, next)) moved.push(next);
     }
     await cutClosedFlows(flows, moved);
@@ -226,53 +217,56 @@ export class PortBlock {
     const wanted = new Map<string, ReservedMeshPort>([...this.published, ...opening]);
     for (const key of closing) wanted.delete(key);
 
-    const objects = new Map<ServiceState, readonly KernelObject[]>();
+    const parts = new Map<ServiceState, Part>();
     for (const [service, ports] of Map.groupBy(wanted.values(), ({ service }) => service)) {
-      const known = changed.has(service) ? undefined : this.#objects.get(service);
+      const known = changed.has(service) ? undefined : this.#parts.get(service);
       if (known !== undefined) {
-        objects.set(service, known);
+        parts.set(service, known);
         continue;
       }
       const bucketsBefore = (key: string) => this.published.get(key)?.buckets ?? [];
       const balanced = balancePorts(ports, service, { sandbox, obeyingFamilies, bucketsBefore });
-      objects.set(service, balanced.objects);
+      parts.set(service, partOf(balanced.objects));
       for (const one of balanced.ports) {
         if (opening.has(portKey(one.port))) this.published.set(portKey(one.port), one);
       }
     }
-    this.#objects = objects;
-    return [...objects.values()].flat();
+    this.#parts = parts;
+    return inGroups(this.#unit, new Map([...parts.values()].map((part, index) => [`${index}`, part])));
   }
 
-  #serve(next: PublishedMeshPort, before: PublishedMeshPort | undefined): void {
+  async #serve(next: PublishedMeshPort, before: PublishedMeshPort | undefined): Promise<void> {
     const { hostPorts, relays } = this.#deps;
-    if (isLimited(next) || (before !== undefined && isLimited(before))) hostPorts.release(next.holder, next.bindings);
-    hostPorts.serve(next.holder, relays ? this.#relayOf(portKey(next.port)) : undefined);
+    const isOrWasLimited = isLimited(next) || (before !== undefined && isLimited(before));
+    if (isOrWasLimited) await hostPorts.release(next.holder, next.bindings);
+
+    const relay = { ipv4: this.#context.sandbox.uplink.address, ipv6: undefined, hooks: this.#relayHooks };
+    await hostPorts.serve(next.holder, relays ? relay : undefined);
   }
 
-  #relayOf(key: string): RelayRequest {
+  readonly #relayHooks: RelayHooks = ({ protocol, hostPort }) => {
     const { kernel, catalogue } = this.#deps;
-    const { published } = this;
-    const hooks: RelayRequest["hooks"] = {
+    const key = portKey({ protocol, publishedPort: hostPort });
+    return {
       connector: (client) => {
-        const port = published.get(key);
+        const port = this.published.get(key);
         return port && connectToProxy(client, { ...port, kernel, sandbox: this.#context.sandbox, catalogue });
       },
       // Datagrams wait in the socket while the port is programmed. The relay would hide their clients from the task.
-      acceptsFlow: (source) => published.get(key)?.ipv6 !== "direct" || isLoopback(source) || isLinkLocal(source),
+      acceptsFlow: (source) => this.published.get(key)?.ipv6 !== "direct" || isLoopback(source) || isLinkLocal(source),
     };
-    return { ipv4: this.#context.sandbox.uplink.address, ipv6: undefined, hooks };
-  }
+  };
 
   /** Gives up ports that the kernel no longer has. */
   async #release(keys: readonly string[]): Promise<void> {
     const { hostPorts, policy } = this.#deps;
     for (const key of keys) {
       const published = this.published.get(key);
-      if (published !== undefined) hostPorts.release(published.holder);
+      if (published !== undefined) await hostPorts.release(published.holder);
       this.published.delete(key);
+      this.#doubtful.delete(key);
     }
-    await Promise.all(keys.map((key) => policy?.setMeshPort(key, undefined)));
+    policy?.closeMeshPorts(keys.map(portOfKey));
   }
 
   /** Logs the errors that are new, in one line for each service. */

@@ -3,7 +3,8 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { valueFor } from "../../../lib/base/groups.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
-import { blockOf, type MeshContext, PortBlock, type PortBlockDeps } from "./port-block.ts";
+import { type MeshContext, PortBlock, type PortBlockDeps } from "./port-block.ts";
+import type { KeysByBlock } from "./port-owners.ts";
 import type { PublishedMeshPort } from "./published-port.ts";
 
 /** A change of more blocks than this is a bulk change. */
@@ -36,17 +37,22 @@ export class PortBlocks {
     this.#bulk = new KeyedLoop(options);
   }
 
-  /** Marks ports that may have changed, by their keys. */
-  mark(keys: readonly string[]): void {
+  /** Marks ports that may have changed. */
+  mark(ports: readonly KeysByBlock[]): void {
     const blocks = new Set<PortBlock>();
-    for (const key of keys) {
-      const name = blockOf(key);
+    for (const [name, keys] of ports.flatMap((some) => [...some])) {
       const block = valueFor(this.#blocks, name, () => new PortBlock(this.#deps, this.#context, name));
-      block.mark(key);
+      block.mark(keys);
       blocks.add(block);
     }
     const loop = blocks.size > fewBlocks ? this.#bulk : this.#small;
     loop.mark(blocks);
+  }
+
+  /** Marks the ports that are open only at some addresses. */
+  markLimited(): void {
+    const limited = [...this.#blocks].map(([name, block]) => [name, block.limitedKeys()] as const);
+    this.mark([new Map(limited.filter(([, keys]) => keys.length > 0))]);
   }
 
   published(): readonly PublishedMeshPort[] {

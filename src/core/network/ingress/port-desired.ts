@@ -190,8 +190,8 @@ function keepingElements({ path, uplink }: MeshSandbox, { id, service, tasks }: 
 
   const family = familyOf(uplink.address);
   const element = meshElements(path, family);
-  const onWeft = tasks.filter(({ isWeft }) => isWeft);
-  return onWeft.map(({ address }) => element("learntKeeping", joined(id, addressIn(family, address))));
+  const onWeft = new Set(tasks.filter(({ isWeft }) => isWeft).map(({ address }) => address));
+  return [...onWeft].map((address) => element("learntKeeping", joined(id, addressIn(family, address))));
 }
 
 /** HTTP proxies get aliases of the clients that cannot keep their addresses. */

@@ -8,7 +8,9 @@ import { portKey } from "./mesh-port.ts";
 
 /** The ports that some tasks of a service have in common. */
 export interface PortList {
-  /** By `portKey`. */
+  /** Equal lists have the same one. */
+  readonly digest: string;
+  /** By `portKey`, without those that are not published. */
   readonly ports: ReadonlyMap<string, ServicePort>;
   readonly backends: readonly Backend[];
 }
@@ -22,7 +24,11 @@ const numbers = new WeakMap<readonly ServicePort[], ReadonlySet<number>>();
 export function portListsOf(service: ServiceState): readonly PortList[] {
   return valueFor(listsByService, service, () => {
     const groups = Map.groupBy(service.backends, ({ ingressPorts }) => digestOf(ingressPorts));
-    return [...groups.values()].map((backends) => ({ ports: indexOf(backends[0]?.ingressPorts ?? []), backends }));
+    return [...groups].map(([digest, backends]) => ({
+      digest,
+      ports: indexOf(backends[0]?.ingressPorts ?? []),
+      backends,
+    }));
   });
 }
 
@@ -33,14 +39,16 @@ export function hasFewPorts(service: ServiceState): boolean {
 
 /** The port as each list that has it describes it. */
 export function versionsOf(key: string, service: ServiceState): readonly ServicePort[] {
-  return portListsOf(service).flatMap(({ ports }) => ports.get(key) ?? []);
+  return portListsOf(service)
+    .map(({ ports }) => ports.get(key))
+    .filter((port) => port !== undefined);
 }
 
 /** A text that is equal for the ports that the same tasks have. */
 export function likenessOf(key: string, service: ServiceState): string {
-  return portListsOf(service)
-    .map(({ ports }) => ports.has(key))
-    .join();
+  let text = "";
+  for (const { ports } of portListsOf(service)) text += ports.has(key) ? "y" : "n";
+  return text;
 }
 
 /** The tasks that have the port, in the service's order. */
@@ -59,5 +67,8 @@ function digestOf(ports: readonly ServicePort[]): string {
 }
 
 function indexOf(ports: readonly ServicePort[]): PortList["ports"] {
-  return valueFor(indexes, ports, () => new Map(ports.map((port) => [portKey(port), port])));
+  return valueFor(indexes, ports, () => {
+    const published = ports.filter(({ publishedPort }) => publishedPort > 0);
+    return new Map(published.map((port) => [portKey(port), port]));
+  });
 }

@@ -1,64 +1,105 @@
-import { leaveGroup, valueFor } from "../../../lib/base/groups.ts";
+import { valueFor } from "../../../lib/base/groups.ts";
+import { blockOf } from "../port-blocks.ts";
 import type { ServiceState } from "../services/service-table.ts";
 import { takesConnections } from "../task-traffic.ts";
 import type { MeshPort } from "./mesh-port.ts";
-import { portListsOf } from "./port-lists.ts";
+import { type PortList, portListsOf } from "./port-lists.ts";
 
 export interface PortOwner {
   readonly port: MeshPort;
   readonly service: ServiceState;
 }
 
+/** The keys of some ports, by the names of their blocks. */
+export type KeysByBlock = ReadonlyMap<string, readonly string[]>;
+
+interface Claimant {
+  service: ServiceState;
+  /** The digests of the lists that `ports` unites. */
+  digests: string;
+  ports: ReadonlyMap<string, MeshPort>;
+  keys: KeysByBlock;
+}
+
 /**
  * Which service owns which published port. Two can claim one for a moment, until the end of the first is known: one
- * with tasks wins, and of those the newer one. Pure; a change costs its service.
+ * with tasks wins, and of those the newer one. Pure. A change of tasks costs nothing for each port, if their lists stay.
  */
 export class PortOwners {
-  readonly #services = new Map<string, ServiceState>();
-  readonly #claims = new Map<string, Map<string, MeshPort>>();
+  readonly #claimants = new Map<string, Claimant>();
+  /** The oldest claim comes first. */
+  readonly #claims = new Map<string, readonly Claimant[]>();
 
   /** Stores a service's state; returns the ports that may have changed. */
-  put(service: ServiceState): readonly string[] {
+  put(service: ServiceState): readonly KeysByBlock[] {
     const { serviceId } = service;
-    const before = this.#portsOf(this.#services.get(serviceId));
-    const after = service.backends.length === 0 ? new Map<string, MeshPort>() : this.#portsOf(service);
-    for (const key of before.keys()) {
-      if (after.has(key)) continue;
-      leaveGroup(this.#claims, key, serviceId);
-    }
-    for (const [key, port] of after) {
-      valueFor(this.#claims, key, () => new Map<string, MeshPort>()).set(serviceId, port);
-    }
-    if (after.size === 0) this.#services.delete(serviceId);
-    else this.#services.set(serviceId, service);
-    return [...new Set([...before.keys(), ...after.keys()])];
+    const claimant = valueFor(this.#claimants, serviceId, () => ({
+      service,
+      digests: "",
+      ports: new Map(),
+      keys: new Map(),
+    }));
+    claimant.service = service;
+
+    const before = claimant.keys;
+    const lists = claimingLists(service);
+    const digests = lists.map(({ digest }) => digest).join();
+    if (digests !== claimant.digests) this.#claim(claimant, unionOf(lists));
+    claimant.digests = digests;
+
+    if (claimant.ports.size === 0) this.#claimants.delete(serviceId);
+    return [before, claimant.keys];
   }
 
   ownerOf(key: string): PortOwner | undefined {
-    const claims = [...(this.#claims.get(key) ?? [])].flatMap(([serviceId, port]) => {
-      const service = this.#services.get(serviceId);
-      return service === undefined ? [] : [{ port, service }];
-    });
-    return claims.findLast(({ service }) => service.backends.some(takesConnections)) ?? claims.at(-1);
+    const claims = this.#claims.get(key) ?? [];
+    const serving = claims.length > 1 ? claims.findLast(hasServingTasks) : undefined;
+    const owner = serving ?? claims.at(-1);
+    const port = owner?.ports.get(key);
+    return owner && port && { port, service: owner.service };
   }
 
   /** Whether the service claims a port. */
   hasService(serviceId: string): boolean {
-    return this.#services.has(serviceId);
+    return this.#claimants.has(serviceId);
   }
 
-  keys(): readonly string[] {
-    return [...this.#claims.keys()];
+  keys(): readonly KeysByBlock[] {
+    return [...this.#claimants.values()].map(({ keys }) => keys);
   }
 
-  /** The ports of tasks that accept connections; if none does, the ports of all tasks. */
-  #portsOf(service: ServiceState | undefined): ReadonlyMap<string, MeshPort> {
-    const lists = service === undefined ? [] : portListsOf(service);
-    const live = lists.filter(({ backends }) => backends.some(takesConnections));
-    const published = new Map<string, MeshPort>();
-    for (const { ports } of live.length > 0 ? live : lists) {
-      for (const [key, port] of ports) if (port.publishedPort > 0) published.set(key, port);
+  #claim(claimant: Claimant, ports: Claimant["ports"]): void {
+    for (const key of claimant.ports.keys()) {
+      if (ports.has(key)) continue;
+      const others = this.#claims.get(key)?.filter((one) => one !== claimant) ?? [];
+      if (others.length > 0) this.#claims.set(key, others);
+      else this.#claims.delete(key);
     }
-    return published;
+
+    const alone = [claimant];
+    const keys = new Map<string, string[]>();
+    for (const [key, { protocol, publishedPort }] of ports) {
+      if (!claimant.ports.has(key)) this.#claims.set(key, this.#claims.get(key)?.concat(claimant) ?? alone);
+      valueFor(keys, blockOf(protocol, publishedPort), () => []).push(key);
+    }
+    claimant.ports = ports;
+    claimant.keys = keys;
   }
+}
+
+function hasServingTasks({ service }: Claimant): boolean {
+  return service.backends.some(takesConnections);
+}
+
+/** The lists of tasks that accept connections; if none does, those of all tasks. */
+function claimingLists(service: ServiceState): readonly PortList[] {
+  const lists = portListsOf(service);
+  const live = lists.filter(({ backends }) => backends.some(takesConnections));
+  return live.length > 0 ? live : lists;
+}
+
+function unionOf(lists: readonly PortList[]): Claimant["ports"] {
+  const [first, ...others] = lists;
+  if (first !== undefined && others.length === 0) return first.ports;
+  return new Map(lists.values().flatMap(({ ports }) => ports));
 }

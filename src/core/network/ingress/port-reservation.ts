@@ -57,12 +57,12 @@ export async function reserveUnlimited(
     }
   }
   const bindings = await reserveIn(deps, [4], wanted);
-  if (before !== undefined) deps.hostPorts.release(holderOf(wanted.port), bindings);
+  if (before !== undefined) await deps.hostPorts.release(holderOf(wanted.port), bindings);
   return { bindings, ipv6Error };
 }
 
 function reserveIn(
-  { hostPorts }: ReservationDeps,
+  { hostPorts, relays }: ReservationDeps,
   families: readonly IpFamily[],
   { port, serviceId, hostRanges }: WantedPort,
 ): Promise<readonly PortBinding[]> {
@@ -82,6 +82,8 @@ function reserveIn(
     defaultAddress: undefined,
     containerAddress: undefined,
     families,
+    // With relays a port never loses one family alone.
+    isDualStack: relays,
   };
   return hostPorts.forService(serviceId, request.publish, () => hostPorts.reserve(request));
 }

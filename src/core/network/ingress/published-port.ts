@@ -37,7 +37,7 @@ export function usesIpv6({ ipv6 }: ReservedMeshPort): boolean {
 
 /** Whether the port is open at other addresses of the host than before. */
 export function hasMoved(before: ReservedMeshPort, next: ReservedMeshPort): boolean {
-  return !isDeepStrictEqual(before.bindings, next.bindings);
+  return before.bindings !== next.bindings && !isDeepStrictEqual(before.bindings, next.bindings);
 }
 
 /**

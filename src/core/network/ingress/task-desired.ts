@@ -21,7 +21,7 @@ import { meshElements, meshTableName } from "./sandbox-table.ts";
 import { findListener, listenerRules } from "./task-listeners.ts";
 import { fragmentingReturn, pathMtuRules } from "./task-path-mtu.ts";
 import { markedRoutes, repliesByAddress, repliesByMark } from "./task-replies.ts";
-import { migrationRule, zoneRules } from "./task-zones.ts";
+import { zoningChain } from "./task-zones.ts";
 
 /** A task's interface on the ingress network. */
 export interface MeshTask {
@@ -50,7 +50,6 @@ const everywhere = parseCidr("::/0");
 export interface TaskFeatures extends HeaderWrites {
   readonly findsListeners: boolean;
   readonly hasZones: boolean;
-  readonly joinsRawFields: boolean;
 }
 
 /** The state of connection tracking in a task's namespace. */
@@ -110,7 +109,7 @@ function tableObjects({ path, link, address, named, ports }: MeshTask, tracking:
     "set unchanged { type inet_proto . inet_service; }",
     "map learntEntries { type ether_addr : mark; }",
     `map learntReturns { type mark : ${type}; }`,
-    ...(hasZones ? zoneRules(family, link, tracking) : []),
+    hasZones && zoningChain(link),
     ...(isSearching ? listenerRules(address, others) : []),
     ...replies.declarations,
     ...(pathMtu?.declarations ?? []),
@@ -129,7 +128,7 @@ function tableObjects({ path, link, address, named, ports }: MeshTask, tracking:
       `${ip} daddr ${address} meta l4proto . th dport @unchanged accept`,
       "meta l4proto { tcp, udp, sctp } drop",
     ]),
-    baseChain(nftTables.meshTask, "admitted", [hasZones && migrationRule, replies.remember, pathMtu?.note ?? false]),
+    baseChain(nftTables.meshTask, "admitted", [replies.remember, pathMtu?.note ?? false]),
     baseChain(nftTables.meshTask, "back", [replies.remember, replies.toEntry, pathMtu?.reroute ?? false]),
     baseChain(nftTables.meshTask, "output", [
       refusal,

@@ -1,19 +1,16 @@
 import { isDeepStrictEqual } from "node:util";
-import type { IpFamily } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import {
   canFindListeners,
-  canJoinRawFields,
   canWriteHeaders,
   hasConntrackZones,
   type Kernel,
   type TrackedConnection,
 } from "../../kernel/mod.ts";
 import { type MeshTask, type TaskFeatures, taskObjects } from "./task-desired.ts";
-import { hasUnzonedTable, migrationElement, unzonedElements } from "./task-zones.ts";
 
 interface TaskTablesDeps {
-  readonly kernel: Pick<Kernel, "reconcile" | "tableError" | "lacksChain" | "trackedConnections">;
+  readonly kernel: Pick<Kernel, "reconcile" | "tableError" | "trackedConnections">;
   readonly log: Log;
 }
 
@@ -40,20 +37,8 @@ export class TaskTables {
   async ensure(unit: string, task: MeshTask, signal: AbortSignal): Promise<void> {
     if (isDeepStrictEqual(this.#installed.get(unit), task)) return;
     this.#installed.delete(unit);
-    const { kernel } = this.#deps;
-    const { features } = this;
-    const { hasZones } = features;
-    const open = this.#connectionsOf(task);
-    const objects = taskObjects(task, { ...features, open });
-    const unzoned = hasZones ? unzonedElements(task, open, features) : [];
-    const isMigrating = hasZones && (unzoned.length > 0 || hasUnzonedTable(kernel, task));
-    const migrating = isMigrating ? familiesOf(task).map((family) => migrationElement(task, family)) : [];
-    await kernel.reconcile(unit, [...objects, ...unzoned, ...migrating], signal);
-    if (isMigrating) {
-      // More connections may have begun before the table was replaced.
-      const all = unzonedElements(task, [...open, ...this.#connectionsOf(task)], features);
-      await kernel.reconcile(unit, [...objects, ...all], signal);
-    }
+    const objects = taskObjects(task, { ...this.features, open: this.#connectionsOf(task) });
+    await this.#deps.kernel.reconcile(unit, objects, signal);
     this.#installed.set(unit, task);
   }
 
@@ -79,12 +64,7 @@ export class TaskTables {
     return {
       hasZones,
       findsListeners: canFindListeners(kernel),
-      joinsRawFields: canJoinRawFields(kernel),
       writesHeaders: canWriteHeaders(kernel),
     };
   }
-}
-
-function familiesOf({ ipv6 }: MeshTask): readonly IpFamily[] {
-  return ipv6 === undefined ? [4] : [4, 6];
 }

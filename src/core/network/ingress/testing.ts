@@ -54,7 +54,7 @@ export interface World {
 
 /** A kernel that refuses changes of a unit, as often as `refusals` says. */
 export function refusing(kernel: FakeKernel, refusals: Map<string, number>): Kernel {
-  const methods = ["links", "sweepPeers", "flushConntrack", "tableError", "lacksChain", "trackedConnections"] as const;
+  const methods = ["links", "sweepPeers", "flushConntrack", "tableError", "trackedConnections"] as const;
   const passed = Object.fromEntries(methods.map((name) => [name, kernel[name].bind(kernel)]));
   const reconcile: Kernel["reconcile"] = async (unit, objects, until) => {
     const left = refusals.get(unit) ?? 0;

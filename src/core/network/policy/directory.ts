@@ -3,6 +3,7 @@ import { poolsWithEgress } from "../drivers/bridge/egress-addresses.ts";
 import { type FlowDirectory, type FlowWorkload, formerMemberMs } from "../flows/model.ts";
 import type { Network } from "../model.ts";
 import type { Identity } from "../owner.ts";
+import { blockOf } from "../port-blocks.ts";
 import { classOf } from "./address-classes.ts";
 import type { FormerMembers } from "./former-members.ts";
 import { acceptedPolicy } from "./labels.ts";
@@ -79,7 +80,7 @@ export function flowDirectory(
       return decide(members.policyOf(own), connection, members.exists).verdict === "allowed";
     },
     publisherOf: (protocol, address, hostPort) => {
-      const matching = published.filter((port) => port.protocol === protocol && port.hostPort === hostPort);
+      const matching = published.get(blockOf(protocol, hostPort))?.filter((port) => port.hostPort === hostPort) ?? [];
       const found = matching.find(({ hostAddress }) => hostAddress === address) ?? matching[0];
       return found && { identity: found.workload.identity, targetPort: found.targetPort };
     },

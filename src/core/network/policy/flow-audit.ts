@@ -112,8 +112,8 @@ export class FlowAudit implements Disposable {
     if (connections === undefined) return [{ kind: "dropped", from: self }];
     const networks = this.#networksOf(sandbox.id);
     const named = networks.filter((network) => !isImplicit(network));
-    const { workloadAt } = flowDirectory(this.#deps, { networks: named, published: [] });
-    const { classOf } = flowDirectory(this.#deps, { networks, published: [] });
+    const { workloadAt } = flowDirectory(this.#deps, { networks: named, published: new Map() });
+    const { classOf } = flowDirectory(this.#deps, { networks, published: new Map() });
     const nowMs = clock.wall().getTime();
     const peerOf = ({ remote: { address }, isServer }: OpenConnection): FlowEnd | undefined => {
       const addressClass = classOf(address);
@@ -168,7 +168,7 @@ export class FlowAudit implements Disposable {
       canScale: fullServiceName(self) !== undefined,
       directory: () => {
         const networks = this.#networksOf(sandboxId).filter((network) => !isImplicit(network));
-        return flowDirectory(this.#deps, { networks, published: [] });
+        return flowDirectory(this.#deps, { networks, published: new Map() });
       },
       verdictFor: (call) => {
         for (const own of members.ofSandbox(sandboxId)) {

@@ -37,10 +37,13 @@ export interface PortWithPolicy {
   readonly targetPort: number;
 }
 
+/** Ports by the names of their blocks. A block that has not changed is the same object. */
+export type PublishedBlocks = ReadonlyMap<string, readonly PortWithPolicy[]>;
+
 export interface NamespaceState extends HeaderWrites {
   readonly networks: readonly PlannedNetwork[];
   readonly members: Members;
-  readonly published: readonly PortWithPolicy[];
+  readonly published: PublishedBlocks;
   /** The addresses of this host and of the swarm's other nodes. */
   readonly hosts: () => ReadonlySet<IpAddress>;
   /** The connections that a sandbox had when it got its policy. */
@@ -72,6 +75,7 @@ export class NamespacePlanner {
   /** Stands for a list of rules in the key of a subject. Parsed rules are the same object while their label is. */
   readonly #ruleNumbers = new WeakMap<object, number>();
   readonly #olderElements = new WeakMap<readonly OpenConnection[], Map<string, readonly NftElement[]>>();
+  readonly #plannedBlocks = new WeakMap<readonly PortWithPolicy[], PlannedBlock>();
 
   constructor(ns: Netns) {
     this.#ns = ns;
@@ -229,27 +233,50 @@ export class NamespacePlanner {
   }
 
   #addPublished(draft: Draft): void {
-    const elements = new Map<string, NftElement>();
-    for (const { workload, policy, protocol, hostAddress, hostPort, targetPort } of draft.state.published) {
-      const rules = { mode: policy.mode, inside: policy.clients, outside: policy.clients, subnets: [] };
-      // The table sees the published port, and rules name the container's.
-      const narrow = (lists: readonly RuleList[]) =>
-        lists.map((list) => ({
-          ...list,
-          rules: list.rules
-            .filter(({ ports }) => covers(ports, { protocol, port: targetPort }))
-            .map(({ peer }) => ({ peer })),
-        }));
-      const name = `${workload.identity.id} ${protocol} ${targetPort}`;
-      const subject = this.#subject(draft, name, rules, { members: new Map(), names: noNames, narrow });
-      const family = familyOf(hostAddress);
-      const element = isUnspecified(hostAddress)
-        ? filterElement(`clients${family}`, joined(protocol, hostPort), subject)
-        : filterElement(`clientsAt${family}`, joined(hostAddress, protocol, hostPort), subject);
-      const port = filterElement("clientPorts", joined(protocol, hostPort));
-      for (const one of [element, port]) elements.set(`${one.set} ${one.key}`, one);
+    for (const [name, ports] of draft.state.published) {
+      const block = valueFor(this.#plannedBlocks, ports, () => this.#planBlock(draft, ports));
+      // Subjects keep their numbers while each plan has them.
+      for (const port of block.samples) this.#clientsSubject(draft, port);
+      draft.parts.set(`published ${name}`, block.elements);
     }
-    draft.parts.set("published", [...elements.values()]);
+  }
+
+  #planBlock(draft: Draft, ports: readonly PortWithPolicy[]): PlannedBlock {
+    const elements = new Map<string, NftElement>();
+    const subjects = new Map<EffectivePolicy, Map<string, number>>();
+    const samples: PortWithPolicy[] = [];
+    for (const port of ports) {
+      const { policy, protocol, hostAddress, hostPort } = port;
+      const ofPolicy = valueFor(subjects, policy, () => new Map<string, number>());
+      const subject = valueFor(ofPolicy, coveringRulesOf(port), () => {
+        samples.push(port);
+        return this.#clientsSubject(draft, port);
+      });
+
+      const family = familyOf(hostAddress);
+      const key = joined(protocol, hostPort);
+      const element = isUnspecified(hostAddress)
+        ? filterElement(`clients${family}`, key, subject)
+        : filterElement(`clientsAt${family}`, joined(hostAddress, key), subject);
+      for (const one of [element, filterElement("clientPorts", key)]) elements.set(`${one.set} ${one.key}`, one);
+    }
+    return { samples, elements: [...elements.values()] };
+  }
+
+  /** The subject of a port's clients. A workload's ports share one if the same rules cover them. */
+  #clientsSubject(draft: Draft, port: PortWithPolicy): number {
+    const { workload, policy, protocol, targetPort } = port;
+    const rules = { mode: policy.mode, inside: policy.clients, outside: policy.clients, subnets: [] };
+    // The table sees the published port, and rules name the container's.
+    const narrow = (lists: readonly RuleList[]) =>
+      lists.map((list) => ({
+        ...list,
+        rules: list.rules
+          .filter(({ ports }) => covers(ports, { protocol, port: targetPort }))
+          .map(({ peer }) => ({ peer })),
+      }));
+    const name = `${workload.identity.id} clients ${coveringRulesOf(port)}`;
+    return this.#subject(draft, name, rules, { members: new Map(), names: noNames, narrow });
   }
 
   #hostElements({ networks, hosts }: NamespaceState): readonly NftElement[] {
@@ -301,9 +328,25 @@ interface Draft {
   readonly identityNumbers: Map<string, number>;
 }
 
+interface PlannedBlock {
+  /** One port for each subject. */
+  readonly samples: readonly PortWithPolicy[];
+  readonly elements: readonly NftElement[];
+}
+
 interface MemberWithPolicy<Policy = EffectivePolicy> {
   readonly member: LocalMember;
   readonly policy: Policy;
+}
+
+/** A text that is equal for the ports that the same rules of a policy cover. */
+function coveringRulesOf({ policy, protocol, targetPort }: PortWithPolicy): string {
+  const target = { protocol, port: targetPort };
+  let text = "";
+  for (const { rules } of policy.clients) {
+    for (const { ports } of rules) text += covers(ports, target) ? "y" : "n";
+  }
+  return text;
 }
 
 /** The elements that say which end of a container's older connections on a network is the server. */

@@ -28,7 +28,7 @@ import {
   type PortWithPolicy,
 } from "./namespace-planner.ts";
 import { checkPlacement, needsPolicy, type Placement } from "./placement.ts";
-import { MeshPorts, publishedPorts } from "./published-ports.ts";
+import { PublishedPorts } from "./published-ports.ts";
 import { type BridgeModule, canEnforcePolicy, findPolicyProblem } from "./support.ts";
 import { matchesName, mayLookUp } from "./verdict.ts";
 
@@ -80,7 +80,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   readonly #deps: NetworkPolicyDependencies;
   readonly #members: Members;
   readonly #names: LearntNames;
-  readonly #meshPorts = new MeshPorts();
+  readonly #published: PublishedPorts;
   readonly #ownAddresses: HostAddresses;
   readonly #reporter: FlowReporter;
   readonly #sources: DirectorySources;
@@ -94,6 +94,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   constructor(deps: NetworkPolicyDependencies) {
     this.#deps = deps;
     this.#members = new Members(deps.catalogue);
+    this.#published = new PublishedPorts(this.#members);
     this.#names = new LearntNames(deps);
     this.#reporter = new FlowReporter(deps);
     this.#sources = {
@@ -203,13 +204,22 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     this.#markWhere(() => true);
   }
 
-  /** Call it before the routing mesh opens a port, and with undefined after it has closed it. */
-  async setMeshPort(key: string, port: (ServicePort & { readonly serviceId: string }) | undefined): Promise<void> {
-    const services = this.#meshPorts.set(key, port);
-    const hasPolicy = (id: string) => MeshPorts.policyOf(id, this.#members) !== undefined;
+  /** Call it before the routing mesh opens ports for a service. */
+  async openMeshPorts(serviceId: string, ports: readonly ServicePort[]): Promise<void> {
+    this.#meshPortsChanged(ports.flatMap((port) => this.#published.setOpen(port, { serviceId, port })));
+    if (this.#published.policyOf(serviceId) !== undefined) await this.#loop.ready(hostKey);
+  }
+
+  /** Call it after the routing mesh has closed them. */
+  closeMeshPorts(ports: readonly Pick<ServicePort, "protocol" | "publishedPort">[]): void {
+    this.#meshPortsChanged(ports.flatMap((port) => this.#published.setOpen(port, undefined)));
+  }
+
+  #meshPortsChanged(serviceIds: readonly string[]): void {
+    if (serviceIds.length === 0) return;
+    const hasPolicy = (id: string) => this.#published.policyOf(id) !== undefined;
     const hasFilterTable = this.#namespaces.get(hostKey)?.plan?.hasFilterTable === true;
-    if (services.some(hasPolicy) || (hasFilterTable && services.length > 0)) this.#loop.mark([hostKey]);
-    if (port !== undefined && hasPolicy(port.serviceId)) await this.#loop.ready(hostKey);
+    if (hasFilterTable || new Set(serviceIds).values().some(hasPolicy)) this.#loop.mark([hostKey]);
   }
 
   setPeer(network: Network, endpointId: string, peer: OverlayPeer | undefined): void {
@@ -281,7 +291,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   /** The published ports of this host that lead to workloads with a policy. */
   publishedPorts(): readonly PortWithPolicy[] {
     const host = this.#namespaces.get(hostKey);
-    return host === undefined ? [] : this.#stateOf(hostKey, host).published;
+    return host === undefined ? [] : [...this.#stateOf(hostKey, host).published.values()].flat();
   }
 
   /** Whether the sandbox's calls are filtered. */
@@ -471,7 +481,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     return {
       networks,
       members: this.#members,
-      published: bridges === undefined ? publishedPorts(this.#members, networks, this.#meshPorts) : [],
+      published: bridges === undefined ? this.#published.blocks(networks) : new Map(),
       hosts: this.hostAddresses,
       olderConnections: (id) => this.audit.olderConnections(id),
       namesOf: (id) => this.#names.of(id),

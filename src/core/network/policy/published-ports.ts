@@ -1,31 +1,72 @@
 import { isDeepStrictEqual } from "node:util";
+import { valueFor } from "../../../lib/base/groups.ts";
 import { anyAddress } from "../../../lib/base/ip.ts";
-import type { ServicePort } from "../model.ts";
+import type { PortBinding, ServicePort } from "../model.ts";
+import type { Workload } from "../owner.ts";
+import { blockOf } from "../port-blocks.ts";
 import { type Members, ownerOf } from "./members.ts";
-import type { PlannedNetwork, PortWithPolicy } from "./namespace-planner.ts";
-import { effectivePolicy } from "./verdict.ts";
+import type { PlannedNetwork, PortWithPolicy, PublishedBlocks } from "./namespace-planner.ts";
+import { type EffectivePolicy, effectivePolicy } from "./verdict.ts";
 
-type MeshPort = ServicePort & { readonly serviceId: string };
+interface WithPolicy {
+  readonly workload: Workload;
+  readonly policy: EffectivePolicy;
+}
 
-/** The ports that the routing mesh has open. During an update these are more than the services' settings name. */
-export class MeshPorts {
-  readonly #open = new Map<string, MeshPort>();
+/** A port that the routing mesh has open for a service. */
+interface OpenPort {
+  readonly serviceId: string;
+  readonly port: ServicePort;
+}
 
-  /** @returns the ids of the services that this changes something for. */
-  set(key: string, port: MeshPort | undefined): readonly string[] {
-    const before = this.#open.get(key);
-    if (isDeepStrictEqual(before, port)) return [];
-    if (port === undefined) this.#open.delete(key);
-    else this.#open.set(key, port);
-    return [...new Set([before?.serviceId, port?.serviceId].filter((id) => id !== undefined))];
+/** All that the ports with a policy follow from, besides the open ports. */
+interface Sources {
+  /** The services that have a policy, and configured or open ports. */
+  readonly services: ReadonlyMap<string, WithPolicy & { readonly configured: readonly ServicePort[] }>;
+  readonly containers: readonly (WithPolicy & { readonly ports: readonly PortBinding[] })[];
+}
+
+/**
+ * The ports of this host that lead to workloads with a policy. Of two for one port, the later counts. A block stays the
+ * same object until it changes, so that a plan does not cost each of thousands of ports.
+ */
+export class PublishedPorts {
+  readonly #members: Members;
+  /** By block and number. During an update these are more than the services' settings name. */
+  readonly #open = new Map<string, Map<number, OpenPort>>();
+  readonly #openCounts = new Map<string, number>();
+  #sources: Sources | undefined;
+  /** After a restart the kernel has the mesh's ports before the mesh knows them again. */
+  #configured: PublishedBlocks = new Map();
+  #ofContainers: PublishedBlocks = new Map();
+  /** A block is missing if it is outdated. */
+  readonly #blocks = new Map<string, readonly PortWithPolicy[]>();
+
+  constructor(members: Members) {
+    this.#members = members;
   }
 
-  all(): readonly MeshPort[] {
-    return [...this.#open.values()];
+  /**
+   * Notes which service a port of the mesh is open for; undefined if it is closed.
+   * @returns the ids of the services that this changes something for.
+   */
+  setOpen({ protocol, publishedPort }: Pick<ServicePort, "protocol" | "publishedPort">, next: OpenPort | undefined) {
+    const block = blockOf(protocol, publishedPort);
+    const open = valueFor(this.#open, block, () => new Map<number, OpenPort>());
+    const before = open.get(publishedPort);
+    if (before?.serviceId === next?.serviceId && before?.port.targetPort === next?.port.targetPort) return [];
+
+    if (next === undefined) open.delete(publishedPort);
+    else open.set(publishedPort, next);
+    if (before !== undefined) this.#count(before.serviceId, -1);
+    if (next !== undefined) this.#count(next.serviceId, 1);
+    this.#blocks.delete(block);
+    return [before?.serviceId, next?.serviceId].filter((id) => id !== undefined);
   }
 
   /** A service with the rules for its clients; undefined if it has no policy. */
-  static policyOf(serviceId: string, members: Members) {
+  policyOf(serviceId: string): WithPolicy | undefined {
+    const members = this.#members;
     const service = members.service(serviceId);
     const workload =
       service ??
@@ -36,33 +77,79 @@ export class MeshPorts {
     const policy = workload && effectivePolicy(workload, service?.networks ?? [], undefined);
     return workload && policy && { workload, policy };
   }
+
+  /** @param networks the host's bridges. */
+  blocks(networks: readonly PlannedNetwork[]): PublishedBlocks {
+    const sources = { services: this.#services(), containers: this.#containers(networks) };
+    if (!isDeepStrictEqual(sources, this.#sources)) this.#follow(sources);
+
+    const openBlocks = sources.services.size > 0 ? this.#open.keys() : [];
+    const names = new Set([...this.#configured.keys(), ...openBlocks, ...this.#ofContainers.keys()]);
+    return new Map(names.values().map((name) => [name, valueFor(this.#blocks, name, () => this.#portsIn(name))]));
+  }
+
+  #count(serviceId: string, change: number): void {
+    const count = (this.#openCounts.get(serviceId) ?? 0) + change;
+    if (count > 0) this.#openCounts.set(serviceId, count);
+    else this.#openCounts.delete(serviceId);
+  }
+
+  #services(): Sources["services"] {
+    const configuring = this.#members.servicesWithPolicy().filter(({ meshPorts }) => meshPorts.length > 0);
+    const ids = new Set([...configuring.map(({ identity }) => identity.id), ...this.#openCounts.keys()]);
+    return new Map(
+      ids.values().flatMap((id) => {
+        const found = this.policyOf(id);
+        const configured = this.#members.service(id)?.meshPorts ?? [];
+        return found === undefined ? [] : [[id, { ...found, configured }] as const];
+      }),
+    );
+  }
+
+  #containers(networks: readonly PlannedNetwork[]): Sources["containers"] {
+    const members = this.#members;
+    return networks
+      .flatMap(({ network }) => [...members.on(network.id)])
+      .flatMap((member) => {
+        if (member.kind !== "local" || member.endpoint.ports.length === 0) return [];
+        const { owner, ports } = member.endpoint;
+        const [workload, policy] = [members.workloadOf(owner), members.policyOf(member)];
+        return workload === undefined || policy === undefined ? [] : { workload, policy, ports };
+      });
+  }
+
+  #follow(sources: Sources): void {
+    const configured = [...sources.services.values()].flatMap((service) =>
+      service.configured.flatMap((port) => atAllAddresses(port, service)),
+    );
+    const ofContainers = sources.containers.flatMap(({ workload, policy, ports }) =>
+      ports
+        .filter(({ hostPort }) => hostPort !== 0)
+        .map(({ protocol, hostAddress, hostPort, containerPort }): PortWithPolicy => {
+          return { workload, policy, protocol, hostAddress, hostPort, targetPort: containerPort };
+        }),
+    );
+    this.#sources = sources;
+    this.#configured = byBlock(configured);
+    this.#ofContainers = byBlock(ofContainers);
+    this.#blocks.clear();
+  }
+
+  #portsIn(block: string): readonly PortWithPolicy[] {
+    const open = [...(this.#open.get(block)?.values() ?? [])].flatMap(({ serviceId, port }) => {
+      const service = this.#sources?.services.get(serviceId);
+      return service === undefined ? [] : atAllAddresses(port, service);
+    });
+    return [...(this.#configured.get(block) ?? []), ...open, ...(this.#ofContainers.get(block) ?? [])];
+  }
 }
 
-/** The ports of this host that lead to workloads with a policy. Of two for one port, the later counts. Pure. */
-export function publishedPorts(
-  members: Members,
-  networks: readonly PlannedNetwork[],
-  mesh: MeshPorts,
-): readonly PortWithPolicy[] {
-  // After a restart the kernel has the mesh's ports before the mesh knows them again.
-  const configured = members
-    .servicesWithPolicy()
-    .flatMap(({ identity, meshPorts }) => meshPorts.map((port) => ({ ...port, serviceId: identity.id })));
-  const ofMesh = [...configured, ...mesh.all()].flatMap(({ serviceId, protocol, publishedPort, targetPort }) => {
-    const found = MeshPorts.policyOf(serviceId, members);
-    if (found === undefined) return [];
-    const port = { ...found, protocol, hostPort: publishedPort, targetPort };
-    return Object.values(anyAddress).map((hostAddress) => ({ ...port, hostAddress }));
-  });
-  const ofContainers = networks
-    .flatMap(({ network }) => [...members.on(network.id)])
-    .flatMap((member) => {
-      if (member.kind !== "local" || member.endpoint.ports.length === 0) return [];
-      const [workload, policy] = [members.workloadOf(member.endpoint.owner), members.policyOf(member)];
-      if (workload === undefined || policy === undefined) return [];
-      return member.endpoint.ports
-        .filter(({ hostPort }) => hostPort !== 0)
-        .map(({ containerPort, ...port }) => ({ ...port, workload, policy, targetPort: containerPort }));
-    });
-  return [...ofMesh, ...ofContainers];
+function atAllAddresses(port: ServicePort, { workload, policy }: WithPolicy): readonly PortWithPolicy[] {
+  const { protocol, publishedPort: hostPort, targetPort } = port;
+  const addresses = [anyAddress[4], anyAddress[6]];
+  return addresses.map((hostAddress) => ({ workload, policy, protocol, hostAddress, hostPort, targetPort }));
+}
+
+function byBlock(ports: readonly PortWithPolicy[]): PublishedBlocks {
+  return Map.groupBy(ports, ({ protocol, hostPort }) => blockOf(protocol, hostPort));
 }

@@ -1,9 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { closeSync } from "node:fs";
 import { Hub } from "../../../lib/base/async.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
 import {
   type Cidr,
   familyOf,
@@ -13,8 +11,9 @@ import {
   isUnspecified,
 } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
+import { forEachInTurns } from "../../../lib/base/pacer.ts";
 import { rateLimitedWarn } from "../../../lib/base/rate-limited-warn.ts";
-import { isBusy, isNotFound, type Kernel, KernelError, serveUrgentSockets } from "../../kernel/mod.ts";
+import { isBusy, isNotFound, type Kernel, KernelError } from "../../kernel/mod.ts";
 import type { PortBinding, PortPublish } from "../model.ts";
 import { BindableAddresses } from "./bindable-addresses.ts";
 import { HostPrograms, type HostProgramsDeps, type OnWaiting, type WantedPort } from "./host-programs.ts";
@@ -30,9 +29,11 @@ import {
   relayTargetOf,
   reusableBindings,
 } from "./plan.ts";
-import { type Connector, startRejecter, startRelay } from "./relay.ts";
-import { RelayedClients } from "./relayed-clients.ts";
-import { startUdpRelay } from "./udp-relay.ts";
+import { PortServers, type RelayHooks } from "./port-servers.ts";
+import { type HostPortNumber, type Reservation, Reservations } from "./reservations.ts";
+
+/** Opening or closing the sockets of so many ports takes about ten milliseconds. */
+const portsPerTurn = 256;
 
 interface PortSearch {
   readonly publish: PortPublish;
@@ -40,21 +41,6 @@ interface PortSearch {
   readonly isLimited: boolean;
   readonly range: PortRange;
   readonly start: number;
-}
-
-interface Reservation {
-  readonly binding: PortBinding;
-  /** The id of the sandbox that has the port, or the mesh's name for it. */
-  readonly holder: string;
-  /**
-   * The socket that reserves the port; undefined if the kernel has no SCTP sockets or the port was taken during a
-   * restart.
-   */
-  descriptor: number | undefined;
-  /** Accepts the connections that arrive at the socket, and owns it. Without a `relayTarget` it refuses them. */
-  server: { readonly relayTarget: IpAddress | undefined; readonly end: Disposable } | undefined;
-  /** False while `reserve` runs, for ports that the holder had before, until they are taken again. */
-  isWanted: boolean;
 }
 
 export interface ReserveRequest {
@@ -72,11 +58,13 @@ export interface ReserveRequest {
    * refused at once.
    */
   readonly families: readonly IpFamily[];
+  /** Lets one socket reserve both 0.0.0.0 and [::]. Neither can be released alone then. */
+  readonly isDualStack?: boolean;
 }
 
 /** The container to which a holder's ports are relayed. */
 export interface RelayRequest extends ContainerAddresses {
-  readonly hooks?: { readonly connector: Connector; readonly acceptsFlow: (source: IpAddress) => boolean };
+  readonly hooks?: RelayHooks;
 }
 
 /** The ports that a service publishes on this host. */
@@ -106,8 +94,6 @@ interface HostPortsDeps extends Omit<HostProgramsDeps, "ownAddresses"> {
  * take it. The kernel translates the packets before they reach the socket.
  */
 export class HostPorts implements AsyncDisposable {
-  /** Reports that a port was reserved or released. */
-  readonly changes = new Hub<void>();
   /** Reports that limited ports must be reserved again, because they may be open at other addresses now. */
   readonly limitChanges = new Hub<void>();
   readonly addresses: BindableAddresses;
@@ -116,14 +102,10 @@ export class HostPorts implements AsyncDisposable {
   readonly #log: Log;
   readonly #hasIpv6: boolean;
   readonly #ephemeral: PortRange;
-  readonly #reservations = new Map<string, Reservation>();
-  readonly #byHolder = new Map<string, Set<Reservation>>();
-  /** The reservations by protocol and number, so that a range of a thousand ports need not be compared with all others. */
-  readonly #byPort = new Map<string, Set<Reservation>>();
-  readonly #warn: Log["warn"];
-  readonly #clients = new RelayedClients(() =>
-    this.#warn("too many relayed TCP clients, closing the longest idle ones"),
-  );
+  readonly #reservations = new Reservations();
+  readonly #servers: PortServers;
+  /** Reports a port that was reserved or released. */
+  readonly changes = this.#reservations.changes;
   #next: number;
 
   constructor(options: HostPortsDeps) {
@@ -132,7 +114,7 @@ export class HostPorts implements AsyncDisposable {
     for (const { changes } of [this.addresses, this.#programs]) changes.listen(() => this.limitChanges.emit());
     this.#kernel = options.kernel;
     this.#log = options.log;
-    this.#warn = rateLimitedWarn(options.log, options.clock);
+    this.#servers = new PortServers(options.log, rateLimitedWarn(options.log, options.clock));
     this.#hasIpv6 = options.hasIpv6;
     this.#ephemeral = options.ephemeral;
     this.#next = options.ephemeral.first;
@@ -146,13 +128,13 @@ export class HostPorts implements AsyncDisposable {
    * Runs `reserve` for a service's ports. If it meets a program's listener, that is remembered and `reserve` runs again:
    * it then leaves a loopback address out, or says how long the service will wait.
    */
-  async forService<T>(serviceId: string, publish: readonly PortPublish[], reserve: () => T): Promise<T> {
+  async forService<T>(serviceId: string, publish: readonly PortPublish[], reserve: () => Promise<T>): Promise<T> {
     if (hasSctp(publish)) await this.#kernel.loadModules("sctp");
     await this.#programs.prepare(wantedPortsOf({ serviceId, publish }));
     const met = new Set<string>();
     for (;;) {
       try {
-        return reserve();
+        return await reserve();
       } catch (error) {
         const inUse = [error, error instanceof Error && error.cause].find((one) => one instanceof AddressInUse);
         if (inUse === undefined || met.has(portOf(inUse.binding))) throw error;
@@ -172,25 +154,25 @@ export class HostPorts implements AsyncDisposable {
    * until `release`.
    * @throws {EngineError} in Docker's words; the caller adds the endpoint's name.
    */
-  reserve(request: ReserveRequest): readonly PortBinding[] {
-    const taken: PortBinding[] = [];
+  async reserve(request: ReserveRequest): Promise<readonly PortBinding[]> {
+    const taken = new Map<string, PortBinding>();
     const earlier = byContainerPort(request.earlier);
-    for (const reservation of this.#of(request.holder)) reservation.isWanted = false;
+    for (const reservation of this.#reservations.of(request.holder)) reservation.isWanted = false;
     try {
-      for (const publish of inOrder(request.publish)) {
-        taken.push(...this.#reserveOne(publish, request, earlier));
-        serveUrgentSockets();
-      }
-      // The same port given twice is one binding.
-      return [...new Map(taken.map((binding) => [keyOf(binding, request.holder), binding])).values()];
+      await forEachInTurns(inOrder(request.publish), portsPerTurn, (publish) => {
+        // The same port given twice is one binding.
+        for (const binding of this.#reserveOne(publish, request, earlier)) taken.set(keyOf(binding), binding);
+      });
+      return [...taken.values()];
     } catch (error) {
-      this.release(request.holder);
+      await this.release(request.holder);
       throw error;
     }
   }
 
-  bindings(): readonly PortBinding[] {
-    return [...this.#reservations.values()].map(({ binding }) => binding);
+  /** The bindings of one port, at any address. */
+  bindingsOn(port: HostPortNumber): readonly PortBinding[] {
+    return this.#reservations.on(port).flatMap(({ bindings }) => bindings);
   }
 
   #reserveOne(
@@ -240,8 +222,8 @@ export class HostPorts implements AsyncDisposable {
   }
 
   #ownAddresses({ protocol, port }: Omit<WantedPort, "serviceId">): readonly IpAddress[] {
-    const reservations = [...(this.#byPort.get(portOf({ protocol, hostPort: port })) ?? [])];
-    return reservations.flatMap(({ binding, descriptor }) => (descriptor === undefined ? [] : binding.hostAddress));
+    const bound = this.#reservations.on({ protocol, hostPort: port }).filter((one) => one.descriptor !== undefined);
+    return bound.map(({ binding }) => binding.hostAddress);
   }
 
   /** Without IPv6 at its start, the host has no table that could guard such an address. */
@@ -251,7 +233,7 @@ export class HostPorts implements AsyncDisposable {
 
   /** Whether another publish of the same container already has the port. */
   #isTaken(binding: PortBinding, { holder }: Holder): boolean {
-    return this.#reservations.get(keyOf(binding, holder))?.isWanted === true;
+    return this.#reservations.find(holder, binding)?.isWanted === true;
   }
 
   /** Takes the first port of the range that is free on all addresses. The search begins at `start` and wraps around. */
@@ -263,7 +245,8 @@ export class HostPorts implements AsyncDisposable {
     for (let i = 0; i < size; i++) {
       const hostPort = range.first + ((start - range.first + i) % size);
       const bindings = addresses.map((hostAddress) => ({ protocol, containerPort, hostAddress, hostPort, ...limit }));
-      if (size > 1 && bindings.some((binding) => this.#isTaken(binding, request))) continue;
+      const isUnavailable = (binding: PortBinding) => this.#blocking(binding, request) !== undefined;
+      if (size > 1 && bindings.some(isUnavailable)) continue;
 
       const conflict = this.#takeAll(bindings, request);
       if (conflict === undefined) return { hostPort, bindings };
@@ -272,53 +255,83 @@ export class HostPorts implements AsyncDisposable {
     throw new EngineError("internal", "all ports are allocated");
   }
 
+  /** The reservation that excludes a binding. Those that the holder has not taken again give way. */
+  #blocking(binding: PortBinding, { holder }: Holder): Reservation | undefined {
+    return this.#overlapping(binding).find((other) => other.holder !== holder || other.isWanted);
+  }
+
+  #overlapping(binding: PortBinding): readonly Reservation[] {
+    return this.#reservations.on(binding).filter(({ bindings }) => bindings.some((one) => conflicts(one, binding)));
+  }
+
   /** Takes all bindings or none. Returns the error if one of them is in use. */
   #takeAll(bindings: readonly PortBinding[], request: Holder): EngineError | undefined {
+    if (request.isDualStack === true && this.#takeTogether(bindings, request)) return undefined;
     try {
       for (const binding of bindings) this.#take(binding, request);
       return undefined;
     } catch (error) {
-      for (const binding of bindings) this.#drop(binding, request.holder);
+      for (const binding of bindings) {
+        const taken = this.#reservations.find(request.holder, binding);
+        if (taken !== undefined) this.#reservations.drop(taken);
+      }
       if (error instanceof EngineError && error.code === "conflict") return error;
       throw error;
     }
   }
 
+  /** Takes 0.0.0.0 and [::] with one socket, if nothing is in the way. Otherwise `#take` finds out what is. */
+  #takeTogether(bindings: readonly PortBinding[], request: Holder): boolean {
+    const binding = bindings[1];
+    if (binding === undefined || binding.protocol === "sctp") return false;
+    if (!bindings.every(({ hostAddress }) => isUnspecified(hostAddress))) return false;
+    if (bindings.some((one) => this.#blocking(one, request) ?? this.#refusal(one, request))) return false;
+
+    // Whatever is left belongs to the holder.
+    const earlier = this.#reservations.on(binding);
+    if (earlier.some((one) => isUnspecified(one.binding.hostAddress))) return false;
+    for (const reservation of earlier) this.#reservations.drop(reservation);
+
+    const { protocol: type, hostAddress: address, hostPort: portHostOrder } = binding;
+    try {
+      const descriptor = this.#kernel.openSocket("host", { type, address, portHostOrder, isDualStack: true });
+      this.#add({ binding, bindings, descriptor }, request);
+      return true;
+    } catch (error) {
+      if (error instanceof KernelError) return false;
+      throw error;
+    }
+  }
+
   /** If another program took the port while weftd was down, the kernel's translation still works. */
-  #retake(bindings: readonly PortBinding[], request: Holder): readonly PortBinding[] {
-    const { holder } = request;
+  #retake(bindings: readonly PortBinding[], { holder, containerAddress }: Holder): readonly PortBinding[] {
     for (const binding of bindings) {
       try {
-        this.#take(binding, { holder, containerAddress: request.containerAddress });
+        this.#take(binding, { holder, containerAddress });
       } catch (error) {
         if (!(error instanceof EngineError)) throw error;
         this.#log.warn("another program is using a published port", { ...binding, error: error.message });
-        this.#add({ binding, holder, descriptor: undefined, server: undefined, isWanted: true });
+        this.#add({ binding, bindings: [binding], descriptor: undefined }, { holder });
       }
     }
     return bindings;
   }
 
-  #take(binding: PortBinding, { holder, containerAddress, serviceId }: Holder): void {
-    const own = this.#reservations.get(keyOf(binding, holder));
+  #take(binding: PortBinding, request: Holder): void {
+    const own = this.#reservations.find(request.holder, binding);
     if (own !== undefined) {
       own.isWanted = true;
       return;
     }
-    const where = formatHostPort(binding.hostAddress, binding.hostPort);
-    for (const other of [...(this.#byPort.get(portOf(binding)) ?? [])]) {
-      if (!conflicts(other.binding, binding)) continue;
-      if (other.holder !== holder || other.isWanted) {
-        throw new EngineError("conflict", `Bind for ${where} failed: port is already allocated`);
-      }
-      this.#drop(other.binding, holder);
+    const { protocol, hostAddress: address, hostPort: portHostOrder } = binding;
+    if (this.#blocking(binding, request) !== undefined) {
+      const where = formatHostPort(address, portHostOrder);
+      throw new EngineError("conflict", `Bind for ${where} failed: port is already allocated`);
     }
-    const { protocol, hostAddress: address, hostPort: portHostOrder, containerPort } = binding;
-    const target = containerAddress === undefined ? "" : `:${formatHostPort(containerAddress, containerPort)}`;
-    // compat: the words of the reference engine's own bind
-    const failed = `failed to bind host port for ${where}${target}/${protocol}`;
-    const refusal = serviceId && this.#programs.refusal({ serviceId, protocol, port: portHostOrder }, address);
-    if (refusal) throw new EngineError("conflict", `${failed}: ${refusal}`);
+    for (const earlier of this.#overlapping(binding)) this.#reservations.drop(earlier);
+
+    const refusal = this.#refusal(binding, request);
+    if (refusal !== undefined) throw new EngineError("conflict", describeFailure(binding, request, refusal));
 
     let descriptor: number | undefined;
     try {
@@ -327,99 +340,76 @@ export class HostPorts implements AsyncDisposable {
       if (!(error instanceof KernelError)) throw error;
       // Without SCTP sockets no other program can have the port either.
       if (protocol !== "sctp" || !isUnsupported(error)) {
-        const text = `${failed}: ${bindFailure(error)}`;
+        const text = describeFailure(binding, request, bindFailure(error));
         throw isBusy(error)
           ? new AddressInUse(binding, text, error)
           : new EngineError("internal", text, { cause: error });
       }
     }
-    this.#add({ binding, holder, descriptor, server: undefined, isWanted: true });
+    this.#add({ binding, bindings: [binding], descriptor }, request);
   }
 
-  #add(reservation: Reservation): void {
-    this.#reservations.set(keyOf(reservation.binding, reservation.holder), reservation);
-    enterGroup(this.#byHolder, reservation.holder, reservation);
-    enterGroup(this.#byPort, portOf(reservation.binding), reservation);
-    this.changes.emit();
+  /** Why a service must leave the port to a program of the host. */
+  #refusal({ protocol, hostAddress, hostPort: port }: PortBinding, { serviceId }: Holder): string | undefined {
+    return serviceId === undefined ? undefined : this.#programs.refusal({ serviceId, protocol, port }, hostAddress);
   }
 
-  #letGo(reservation: Reservation): void {
-    this.#reservations.delete(keyOf(reservation.binding, reservation.holder));
-    leaveGroup(this.#byHolder, reservation.holder, reservation);
-    leaveGroup(this.#byPort, portOf(reservation.binding), reservation);
-    this.changes.emit();
-  }
-
-  #drop(binding: PortBinding, holder: string): void {
-    const reservation = this.#reservations.get(keyOf(binding, holder));
-    if (reservation === undefined) return;
-    this.#letGo(reservation);
-    if (reservation.server !== undefined) reservation.server.end[Symbol.dispose]();
-    else if (reservation.descriptor !== undefined) closeSync(reservation.descriptor);
+  #add(
+    { binding, bindings, descriptor }: Pick<Reservation, "binding" | "bindings" | "descriptor">,
+    { holder }: Pick<Holder, "holder">,
+  ): void {
+    this.#reservations.add({ binding, bindings, holder, descriptor, isWanted: true, server: undefined });
   }
 
   /**
    * Gives each socket of the holder the server that its binding needs now: a relay, or for TCP a refusal. The kernel's
    * translation takes other connections first, unless somebody has just deleted its rules; then they would hang.
    */
-  serve(holder: string, relay: RelayRequest | undefined): void {
-    const targetOf = (binding: PortBinding) => relay && relayTargetOf(binding, relay);
-    for (const { binding, server } of this.#of(holder)) {
-      if (server === undefined || server.relayTarget === targetOf(binding)) continue;
-      // Node owns a server's socket, so it is closed and the port is bound again.
-      this.#drop(binding, holder);
-      this.#retake([binding], { holder, containerAddress: undefined });
-    }
-    for (const reservation of this.#of(holder)) {
-      reservation.server ??= this.#startServer(reservation, targetOf(reservation.binding), relay?.hooks);
-      serveUrgentSockets();
-    }
-  }
-
-  #startServer(
-    { binding, descriptor }: Reservation,
-    relayTarget: IpAddress | undefined,
-    hooks: RelayRequest["hooks"],
-  ): Reservation["server"] {
-    if (descriptor === undefined) return undefined;
-    const log = this.#log;
-    if (relayTarget === undefined) {
-      return binding.protocol === "tcp" ? { relayTarget, end: startRejecter({ descriptor, log }) } : undefined;
-    }
-    const start = binding.protocol === "tcp" ? startRelay : startUdpRelay;
-    const to = { host: relayTarget, port: binding.containerPort };
-    const onFull = () => this.#warn("too many relayed UDP clients, dropping the longest idle ones", { to });
-    return { relayTarget, end: start({ descriptor, to, clients: this.#clients, log, onFull, ...hooks }) };
+  async serve(holder: string, relay: RelayRequest | undefined): Promise<void> {
+    await forEachInTurns(this.#reservations.of(holder), portsPerTurn, (before) => {
+      const { binding, bindings, server } = before;
+      const relayTarget = relay && relayTargetOf(binding, relay);
+      if (server !== undefined && server.relayTarget !== relayTarget) {
+        // Node owns a server's socket, so it is closed and the port is bound again.
+        this.#reservations.drop(before);
+        this.#retake(bindings, { holder, containerAddress: undefined });
+      }
+      const reservation = this.#reservations.find(holder, binding);
+      if (reservation === undefined) return;
+      reservation.server ??= this.#servers.open(reservation, { relayTarget, hooks: relay?.hooks });
+    });
   }
 
   /** The state of a port, for `weft firewall`. */
   stateOf(holder: string, binding: PortBinding): { readonly isReserved: boolean; readonly isRelayed: boolean } {
-    const reservation = this.#reservations.get(keyOf(binding, holder));
-    const isRelayed = reservation?.server?.relayTarget !== undefined;
+    const reservation = this.#reservations.find(holder, binding);
+    const isRelayed =
+      reservation?.server?.relayTarget !== undefined && reservation.binding.hostAddress === binding.hostAddress;
     return { isReserved: reservation?.descriptor !== undefined, isRelayed };
   }
 
   /** Releases all ports of `holder`, except those in `kept`. Idempotent. */
-  release(holder: string, kept: readonly PortBinding[] = []): void {
-    const keys = new Set(kept.map((binding) => keyOf(binding, holder)));
-    for (const { binding } of this.#of(holder)) {
-      if (!keys.has(keyOf(binding, holder))) this.#drop(binding, holder);
-      serveUrgentSockets();
-    }
-  }
-
-  #of(holder: string): readonly Reservation[] {
-    return [...(this.#byHolder.get(holder) ?? [])];
+  async release(holder: string, kept: readonly PortBinding[] = []): Promise<void> {
+    const staying = new Set(kept.map((binding) => this.#reservations.find(holder, binding)));
+    const leaving = this.#reservations.of(holder).filter((reservation) => !staying.has(reservation));
+    await forEachInTurns(leaving, portsPerTurn, (reservation) => this.#reservations.drop(reservation));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#programs[Symbol.asyncDispose]();
     this.addresses[Symbol.dispose]();
-    for (const reservation of [...this.#reservations.values()]) this.#drop(reservation.binding, reservation.holder);
+    for (const reservation of this.#reservations.all()) this.#reservations.drop(reservation);
   }
 }
 
-type Holder = Pick<ReserveRequest, "holder" | "containerAddress" | "serviceId">;
+type Holder = Pick<ReserveRequest, "holder" | "containerAddress" | "serviceId" | "isDualStack">;
+
+/** compat: the words of the reference engine's own bind. */
+function describeFailure(binding: PortBinding, { containerAddress }: Holder, reason: string): string {
+  const where = formatHostPort(binding.hostAddress, binding.hostPort);
+  const target = containerAddress === undefined ? "" : `:${formatHostPort(containerAddress, binding.containerPort)}`;
+  return `failed to bind host port for ${where}${target}/${binding.protocol}: ${reason}`;
+}
 
 /**
  * Whether the kernel lacks the protocol: EPROTONOSUPPORT, ESOCKTNOSUPPORT, EAFNOSUPPORT, and EOPNOTSUPP of the kernel
@@ -439,7 +429,7 @@ function bindFailure(error: KernelError): string {
   return error.message;
 }
 
-function portOf({ protocol, hostPort }: Pick<PortBinding, "protocol" | "hostPort">): string {
+function portOf({ protocol, hostPort }: HostPortNumber): string {
   return `${protocol} ${hostPort}`;
 }
 
@@ -447,8 +437,8 @@ function wantedPortsOf({ serviceId, publish }: ServicePorts): readonly WantedPor
   return publish.map(({ protocol, hostPortFirst: port }) => ({ serviceId, protocol, port }));
 }
 
-function keyOf(binding: PortBinding, holder: string): string {
-  return `${holder} ${binding.protocol} ${binding.hostAddress} ${binding.hostPort} ${binding.containerPort}`;
+function keyOf(binding: PortBinding): string {
+  return `${binding.protocol} ${binding.hostAddress} ${binding.hostPort} ${binding.containerPort}`;
 }
 
 export function hasSctp(publish: readonly PortPublish[]): boolean {

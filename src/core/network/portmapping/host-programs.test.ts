@@ -53,7 +53,7 @@ async function openHost() {
     try {
       const reserve = () => ports.reserve({ ...request, defaultAddress: undefined, containerAddress: undefined });
       const bindings = await ports.forService(serviceId, publish, reserve);
-      ports.release(serviceId, bindings);
+      await ports.release(serviceId, bindings);
       return bindings.map(({ hostAddress, hostPort }) => formatHostPort(hostAddress, hostPort)).join(" ");
     } catch (error) {
       return messageOf(error);

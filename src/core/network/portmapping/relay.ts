@@ -21,6 +21,11 @@ export function startRelay(options: {
   const { clients } = options;
   const open = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (client) => {
+    // A socket that reserves both IP versions gets an IPv4 client only while the kernel lacks the port's rules.
+    if (client.remoteAddress?.startsWith("::ffff:") === true) {
+      client.resetAndDestroy();
+      return;
+    }
     let target: Socket;
     try {
       target = options.connector?.(client) ?? connect({ ...options.to, allowHalfOpen: true });

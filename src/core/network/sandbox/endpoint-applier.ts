@@ -79,7 +79,7 @@ export class EndpointApplier implements Disposable {
     const { service, publish } = live.request;
     const reserve = () => publishPorts(this.#deps, live.request, { wanted: owned, stored });
     const isOfService = service !== undefined && publish.length > 0;
-    const next = isOfService ? await this.#deps.hostPorts.forService(service.id, publish, reserve) : reserve();
+    const next = await (isOfService ? this.#deps.hostPorts.forService(service.id, publish, reserve) : reserve());
     const changed = next.filter(({ endpoint }) => !isSame(live.applied.get(endpoint.id), endpoint));
     const isNew = live.applied.size === 0 && next.every(({ endpoint }) => live.fresh.has(endpoint.id));
     const isTakenOver = live.applied.size === 0 && stored.length > 0;
@@ -121,7 +121,7 @@ export class EndpointApplier implements Disposable {
     } else for (const { endpoint } of next) live.applied.set(endpoint.id, endpoint);
     await this.#updateExternalConnectivity(live, next, signal);
     if (live.kind === "container") writeContainerFiles(live.request.filesDirectory, live.id, files);
-    servePorts(this.#deps, live.id, next);
+    await servePorts(this.#deps, live.id, next);
     for (const a of next) {
       this.#names.announce(a, next);
       if (live.fresh.delete(a.endpoint.id)) this.#greet(live, a);
@@ -216,9 +216,11 @@ export class EndpointApplier implements Disposable {
   ): Promise<void> {
     const gateway = gatewayEndpoint(attached) ?? gatewayEndpoint(attached, 6);
     for (const { endpoint, network } of attached) {
+      const { remote } = this.#deps.driverOf(network);
+      if (remote === undefined) continue;
       const isGateway = gateway?.endpoint.id === endpoint.id;
       const options = { isWayOut: isGateway, ports: remotePorts(live.request) };
-      await this.#deps.driverOf(network).remote?.setExternalConnectivity(endpoint, options, signal);
+      await remote.setExternalConnectivity(endpoint, options, signal);
     }
   }
 

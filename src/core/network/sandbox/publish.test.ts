@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import { MemoryStore } from "../../../lib/store/mod.ts";
 import type { Endpoint, PortPublish } from "../model.ts";
+import { portsPerBlock } from "../port-blocks.ts";
 import { withNetworks } from "../test-module.ts";
 import { testRequest, testSpec } from "../testing.ts";
 
@@ -170,4 +171,27 @@ test("a network with only IPv4 relays no port from [::] if either family is rout
     };
     await withNetworks(body, { hasIpv6: true });
   }
+});
+
+test("a container's thousand ports come and go in small changes, and move with its default route", async (t) => {
+  await withNetworks(async ({ module, kernel, request }) => {
+    const reconcile = t.mock.method(kernel, "reconcile");
+    const targets = () => kernel.elements("host", { family: "ip", name: "weft" }, "everywhere").toSorted();
+    const leadingTo = (address: string | undefined) =>
+      publish.map(({ containerPort: port }) => `udp . ${port} : ${address} . ${port}`);
+    const publish = Array.from({ length: 1000 }, (_, index) =>
+      published(20_000 + index, { protocol: "udp", containerPort: 20_000 + index }),
+    );
+
+    const web = await module.containers.openSandbox(request("web", "bridge", { publish }), signal);
+    assert.deepEqual(targets(), leadingTo(web.endpoints[0]?.ipv4?.address));
+
+    await module.networks.create(testSpec("next"), signal);
+    const next = await module.containers.connect(web.id, testRequest("next", { gatewayPriority: 1 }), signal);
+    assert.deepEqual(targets(), leadingTo(next.ipv4?.address));
+
+    await module.containers.closeSandbox(web.id, signal);
+    assert.deepEqual(targets(), []);
+    assert.ok(reconcile.mock.calls.every((call) => call.arguments[1].length < 4 * portsPerBlock));
+  });
 });

@@ -18,11 +18,11 @@ interface PublishDeps {
  * Reserves the sandbox's host ports, and gives each to the endpoint that it leads to. Ports keep their numbers when that
  * changes. Those that are not published any more stay reserved until `servePorts`.
  */
-export function publishPorts(
+export async function publishPorts(
   { hostPorts, config }: PublishDeps,
   { sandboxId: holder, publish, mode, service }: SandboxRequest,
   { wanted, stored }: { readonly wanted: readonly Attached[]; readonly stored: readonly Endpoint[] },
-): readonly Attached[] {
+): Promise<readonly Attached[]> {
   if (publish.length === 0 || mode === "host") return wanted;
   const owners = portOwnersOf(wanted);
   // `wanted` differs from what is stored when a change is undone.
@@ -34,7 +34,7 @@ export function publishPorts(
     const containerAddress = (first.ipv4 ?? first.ipv6)?.address;
     const request = { holder, publish: translated, earlier, defaultAddress: undefined, containerAddress, families };
     try {
-      ports = [...hostPorts.reserve({ ...request, serviceId: service?.id }), ...routed];
+      ports = [...(await hostPorts.reserve({ ...request, serviceId: service?.id })), ...routed];
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
       const text = `driver failed programming external connectivity on endpoint ${first.containerName} (${first.id}): ${error.message}`;
@@ -59,14 +59,18 @@ function portOwnersOf(attached: readonly Attached[]): PortOwners {
 }
 
 /** Leaves the sandbox exactly the host ports of its endpoints, and relays what the kernel cannot translate. */
-export function servePorts({ hostPorts, config }: PublishDeps, sandboxId: string, attached: readonly Attached[]): void {
-  hostPorts.release(
+export async function servePorts(
+  { hostPorts, config }: PublishDeps,
+  sandboxId: string,
+  attached: readonly Attached[],
+): Promise<void> {
+  await hostPorts.release(
     sandboxId,
     attached.flatMap(({ endpoint }) => endpoint.ports),
   );
   const owners = portOwnersOf(attached);
   const addresses = { ipv4: owners[4]?.endpoint.ipv4?.address, ipv6: owners[6] && publishedIpv6Of(owners[6].endpoint) };
-  hostPorts.serve(sandboxId, config.userlandProxy ? addresses : undefined);
+  await hostPorts.serve(sandboxId, config.userlandProxy ? addresses : undefined);
 }
 
 /** The container's ports, as reported to a driver plugin. */

@@ -338,10 +338,8 @@ export class Sandboxes {
     if (dead.length === 0) return;
     this.#deps.log.info("releasing endpoints of dead containers", { count: dead.length });
     this.#deps.policy.leave(dead);
-    for (const endpoint of dead) {
-      this.#deps.hostPorts.release(endpoint.sandboxId);
-      this.#names.withdraw(endpoint);
-    }
+    for (const endpoint of dead) this.#names.withdraw(endpoint);
+    await Promise.all(dead.map(({ sandboxId }) => this.#deps.hostPorts.release(sandboxId)));
     await Promise.all(dead.map(({ attachmentId }) => this.#attachments.detach(undefined, attachmentId)));
     const freed = this.#deps.remote.releaseChanges(dead);
     await this.#deps.catalogue.deleteEndpoints(dead, freed.changes);

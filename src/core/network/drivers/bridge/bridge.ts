@@ -19,6 +19,7 @@ import {
 import { hasEgressAddress, poolsWithEgress } from "./egress-addresses.ts";
 import { isGatewayBridge } from "./gateway-bridge.ts";
 import { parseBridgeOptions } from "./options.ts";
+import { batchesOf, PortUnits } from "./port-units.ts";
 
 /**
  * The driver for networks of one host: each has a Linux bridge, a veth pair for each endpoint, and NAT to the outside.
@@ -33,6 +34,7 @@ export function bridgeDriver(options: {
 }): Driver {
   const { kernel, defaults, forwarding, sourceGuard, endpointsOn } = options;
   const ownerships = new Map<string, BridgeOwnership>();
+  const portUnits = new PortUnits(kernel, defaults);
 
   async function ensureNetwork(stored: Network, signal: AbortSignal): Promise<void> {
     const found = ownerships.get(stored.id) ?? ownershipOf(kernel, stored, defaults);
@@ -59,9 +61,15 @@ export function bridgeDriver(options: {
       if (hasEgressAddress(endpoint)) await ensureNetwork(network, signal);
       const port = guardedPort(network, endpoint, ownerships.get(network.id) ?? ownershipOf(kernel, network, defaults));
       if (port !== undefined) await sourceGuard.ensure(endpoint, port, signal);
-      await kernel.reconcile(`endpoint/${endpoint.id}`, endpointObjects(network, endpoint, path, defaults), signal);
+
+      // The first batch shares the endpoint's transaction.
+      const [ports = [], ...batches] = batchesOf(endpoint.ports);
+      const objects = endpointObjects(network, { ...endpoint, ports }, path, defaults);
+      await kernel.reconcile(`endpoint/${endpoint.id}`, objects, signal);
+      await portUnits.ensure({ network, endpoint }, batches, signal);
     },
-    async leave(_network, endpoint, signal) {
+    async leave(network, endpoint, signal) {
+      await portUnits.ensure({ network, endpoint }, [], signal);
       await kernel.reconcile(`endpoint/${endpoint.id}`, [], signal);
       await sourceGuard.remove(endpoint.id, signal);
     },

@@ -204,10 +204,7 @@ export function endpointObjects(
     },
   ];
   objects.push(...interfaceObjects(endpoint, ns));
-  const directs = ([4, 6] as const).filter(
-    (family) => defaults.directRouting || options.gatewayMode[family] === "routed",
-  );
-  return [...objects, ...portObjects(endpoint, { directs, obeying: defaults.obeyingFamilies })];
+  return [...objects, ...portObjects(network, endpoint, defaults)];
 }
 
 /** Addresses and settings of the container's end, on bridges, macvlan and ipvlan. */
@@ -243,10 +240,12 @@ export function requestedSysctls({ interfaceName, request }: Endpoint, ns: Netns
  * Elements that lead published ports to the endpoint. IPv6 to an endpoint with only IPv4 is relayed
  * (portmapping/relay.ts).
  */
-function portObjects(
-  endpoint: Endpoint,
-  { directs, obeying }: Readonly<Record<"directs" | "obeying", readonly IpFamily[]>>,
-): readonly KernelObject[] {
+export function portObjects(network: Network, endpoint: Endpoint, defaults: BridgeDefaults): readonly KernelObject[] {
+  if (endpoint.ports.length === 0) return [];
+  const { gatewayMode } = parseBridgeOptions(network.spec.options);
+  const directs = ([4, 6] as const).filter((family) => defaults.directRouting || gatewayMode[family] === "routed");
+  const obeying = defaults.obeyingFamilies;
+
   const byKey = new Map<string, KernelObject>();
   const add = (object: KernelObject & { readonly kind: "nft-element" }) =>
     byKey.set(`${object.element.family} ${object.element.set} ${object.element.key}`, object);

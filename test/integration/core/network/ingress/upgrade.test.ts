@@ -1,4 +1,4 @@
-// Tests that clients of the routing mesh keep their connections while nodes are upgraded from earlier releases, and
+// Tests that clients of the routing mesh keep their connections while nodes are upgraded from the previous release, and
 // restarted.
 
 import assert from "node:assert/strict";
@@ -6,31 +6,20 @@ import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { Kernel } from "../../../../../src/core/kernel/mod.ts";
-import { TaskTables } from "../../../../../src/core/network/ingress/task-tables.ts";
 import { home } from "../../../../../src/lib/base/installation.ts";
-import { parseIp } from "../../../../../src/lib/base/ip.ts";
-import { silentLog } from "../../../../../src/lib/base/log.ts";
 import { eventually } from "../../../../support/lab.ts";
 import { inOwnMachine, shell } from "../../../../support/network-world.ts";
 import { openUdp, query, receive, serveUdp } from "./datagram-clients.ts";
 import { bigBytes, dial, runBoth, web } from "./mesh-clients.ts";
 import { MeshWorld, port } from "./mesh-world.ts";
 
-interface Release {
-  readonly commit: string;
-  /** The path in its sources. */
-  readonly hostScript: string;
-}
-
-const releases = {
-  "0.2.0": { commit: "23c88544", hostScript: "test/integration/network/ingress/mesh-host.ts" },
-  "0.8.0": { commit: "65f3210c", hostScript: "test/integration/core/network/ingress/mesh-host.ts" },
-} as const satisfies Record<string, Release>;
+/** The previous release, and the path of its program for a host. */
+const commit = "65f3210c";
+const hostScript = "test/integration/core/network/ingress/mesh-host.ts";
 const timeoutMs = 120_000;
 
-/** Unpacks the source of a release until `stack` is disposed. Returns its program for a host. */
-function scriptOf({ commit, hostScript }: Release, stack: AsyncDisposableStack): string {
+/** Unpacks the source of the previous release until `stack` is disposed. Returns its program for a host. */
+function previousScript(stack: AsyncDisposableStack): string {
   const { path } = stack.use(mkdtempDisposableSync(join(tmpdir(), "weft-release-")));
   shell(
     `git -C ${home} archive ${commit} package.json src ${hostScript} | tar -x -C ${path}; ln -s ${home}/node_modules ${path}`,
@@ -41,10 +30,10 @@ function scriptOf({ commit, hostScript }: Release, stack: AsyncDisposableStack):
 inOwnMachine(import.meta.filename, () => {
   test("connections from before an upgrade go on, beside new ones from the same source ports", async () => {
     await using stack = new AsyncDisposableStack();
-    const oldest = scriptOf(releases["0.2.0"], stack);
+    const script = previousScript(stack);
     const world = stack.use(await MeshWorld.open(2));
     const [own, other] = [world.host(1), world.host(2)];
-    for (const host of world.hosts) await world.restart(host, { tasks: [], script: oldest });
+    for (const host of world.hosts) await world.restart(host, { tasks: [], script });
     const task = await runBoth(world, own, { ...web, directIpv6: true });
     const connect = async (ip: string, sourcePort = 0, from = world.outside) =>
       stack.use(await dial(world, from, { ip, port: 8080, sourcePort, timeoutMs }));
@@ -93,7 +82,7 @@ inOwnMachine(import.meta.filename, () => {
 
   test("the ports of 0.8.0 lead to their tasks before and after the others' records have come", async () => {
     await using stack = new AsyncDisposableStack();
-    const script = scriptOf(releases["0.8.0"], stack);
+    const script = previousScript(stack);
     const world = stack.use(await MeshWorld.open(2));
     const [own, entry] = [world.host(1), world.host(2)];
     for (const host of world.hosts) await world.restart(host, { tasks: [], script });
@@ -132,33 +121,5 @@ inOwnMachine(import.meta.filename, () => {
       await check();
       await eventually("the range shares one counter", () => counters()?.length === 1);
     }
-  });
-
-  test("an idle task keeps a connection that begins just before its table of 0.2 is replaced", async () => {
-    await using stack = new AsyncDisposableStack();
-    const script = scriptOf(releases["0.2.0"], stack);
-    const world = stack.use(await MeshWorld.open(1));
-    const host = world.host(1);
-    await world.restart(host, { tasks: [], script });
-    const { ns, address } = await runBoth(world, host, web);
-    await host.stop();
-
-    const real = world.kernel;
-    let response: Promise<string> | undefined;
-    const reconcile: Kernel["reconcile"] = async (...change) => {
-      if (response !== undefined) return await real.reconcile(...change);
-      const line = stack.use(await dial(world, world.outside, { ip: host.address, port: 8080, timeoutMs }));
-      await real.reconcile(...change);
-      response = line.say("late").catch(String);
-    };
-    const kernel = {
-      reconcile,
-      tableError: real.tableError.bind(real),
-      lacksChain: real.lacksChain.bind(real),
-      trackedConnections: real.trackedConnections.bind(real),
-    };
-    const task = { ...ns, link: "eth0", address: parseIp(address), ipv6: undefined, named: [], ports: web.ports };
-    await new TaskTables({ kernel, log: silentLog }).ensure("task", task, new AbortController().signal);
-    assert.equal(await response, "late");
   });
 });
