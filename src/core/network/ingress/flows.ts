@@ -17,11 +17,15 @@ interface MeshFlowsDeps {
   readonly log: Log;
 }
 
-/** The UDP ports and the backends whose flows are still to be ended. */
-interface Pending {
+/** The UDP ports whose flows are still to be ended. They are in the kernel already. */
+interface PendingPorts {
   /** With each port, whether the host translates IPv6 clients too. */
   readonly earlier: Map<number, boolean>;
   readonly untranslated: Set<number>;
+}
+
+/** The backends whose flows are still to be ended. */
+interface PendingBackends {
   /** With each address, the id of the endpoint that had it. */
   readonly backends: Map<IpAddress, string>;
   readonly abandoned: Set<IpAddress>;
@@ -39,9 +43,11 @@ export class MeshFlows implements Disposable {
   readonly #programmed: () => Promise<void>;
   /** The backends that keep their flows, by service and address. */
   readonly #backends = new Map<string, ReadonlyMap<IpAddress, Backend>>();
-  #pending: Pending | undefined;
-  /** The last call of `cutPending`. What changes during a search shares the next one. */
-  #cutting = Promise.resolve();
+  #ports: PendingPorts | undefined;
+  #pending: PendingBackends | undefined;
+  /** The last search of each kind. What changes during a search shares the next one. */
+  #cuttingPorts = Promise.resolve();
+  #cuttingBackends = Promise.resolve();
   readonly #closed = new AbortController();
 
   /** @param programmed resolves when all changes of ports so far are in the kernel. */
@@ -79,12 +85,12 @@ export class MeshFlows implements Disposable {
 
   /** Ends UDP flows that began while the port had no task. Their senders would keep them alive for ever. */
   cutUntranslated(port: number): void {
-    this.#schedule().untranslated.add(port);
+    this.#schedulePorts().untranslated.add(port);
   }
 
   /** Ends the host's UDP flows that began before the port was published. */
   cutEarlier(port: number, { hasIpv6 }: { readonly hasIpv6: boolean }): void {
-    this.#schedule().earlier.set(port, hasIpv6);
+    this.#schedulePorts().earlier.set(port, hasIpv6);
   }
 
   /** Ends the host's UDP flows to these limited ports at other addresses than those of their bindings. Never rejects. */
@@ -97,15 +103,16 @@ export class MeshFlows implements Disposable {
   }
 
   /** Ends the flows of all changes so far, once their ports are programmed. Never rejects. */
-  cutPending(): Promise<void> {
-    this.#cutting = this.#cutting.then(async () => {
+  async cutPending(): Promise<void> {
+    this.#cuttingBackends = this.#cuttingBackends.then(async () => {
       // Flows are cut when no new ones go to the same backend.
       await this.#programmed();
       const pending = this.#pending;
       this.#pending = undefined;
-      if (pending !== undefined) await this.#cut(pending);
+      if (pending !== undefined) await this.#cutBackends(pending);
     });
-    return this.#cutting;
+    await this.#cuttingBackends;
+    await this.#cuttingPorts;
   }
 
   /** Ends flows to backends that ended while weftd was not running. Never rejects. */
@@ -121,14 +128,27 @@ export class MeshFlows implements Disposable {
     this.#closed.abort(new Error("closed"));
   }
 
-  #schedule(): Pending {
+  #schedule(): PendingBackends {
     // Neither promise rejects.
     if (this.#pending === undefined) void nextTurn().then(() => this.cutPending());
-    this.#pending ??= { earlier: new Map(), untranslated: new Set(), backends: new Map(), abandoned: new Set() };
+    this.#pending ??= { backends: new Map(), abandoned: new Set() };
     return this.#pending;
   }
 
-  async #cut({ earlier, untranslated, backends, abandoned }: Pending): Promise<void> {
+  /** A new port's clients do not wait for the ports of other services. */
+  #schedulePorts(): PendingPorts {
+    if (this.#ports !== undefined) return this.#ports;
+    const ports: PendingPorts = { earlier: new Map(), untranslated: new Set() };
+    this.#ports = ports;
+    this.#cuttingPorts = this.#cuttingPorts.then(async () => {
+      await nextTurn();
+      this.#ports = undefined;
+      await this.#cutPorts(ports);
+    });
+    return ports;
+  }
+
+  async #cutPorts({ earlier, untranslated }: PendingPorts): Promise<void> {
     for (const [hasIpv6, ports] of Map.groupBy(earlier.keys(), (port) => earlier.get(port))) {
       const targets = this.#entryAddresses.filter((ip) => hasIpv6 || familyOf(ip) === 4);
       await flushEarlierFlows(this.#deps, { ports: new Set(ports), targets }, this.#closed.signal);
@@ -137,6 +157,9 @@ export class MeshFlows implements Disposable {
       for (const replySource of this.#entryAddresses)
         await this.#flush({ protocol: "udp", originalPorts: untranslated, replySource });
     }
+  }
+
+  async #cutBackends({ backends, abandoned }: PendingBackends): Promise<void> {
     for (const match of byReplySource(new Set(backends.keys()))) await this.#flush({ ...match, isHalfOpen: true });
     await resetConnections(this.#flush, abandoned, (flow) => this.#isServed(flow));
   }

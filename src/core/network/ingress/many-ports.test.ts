@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { parseCidr } from "../../../lib/base/ip.ts";
-import { openFakeKernel } from "../../kernel/mod.ts";
+import { type ConntrackMatch, type Netns, openFakeKernel } from "../../kernel/mod.ts";
 import type { ServicePort } from "../model.ts";
 import { portsPerBlock } from "../port-blocks.ts";
 import type { ReserveRequest } from "../portmapping/host-ports.ts";
@@ -109,14 +109,21 @@ test("each of a few ports has its own counter", async () => {
   assert.equal(world.kernel.elements(ns, inside, "learntTurns").length, 2);
 });
 
-test("a service does not wait for another one's thousands of ports", async () => {
-  const world = await open();
+test("a service does not wait for another one's thousands of ports", async (t) => {
+  const kernel = openFakeKernel();
+  let takenAtFlush = Number.NaN;
+  t.mock.method(kernel, "flushConntrack", async (where: Netns, { originalPorts }: ConntrackMatch) => {
+    if (where === "host" && originalPorts?.has(53)) takenAtFlush = world.taken.size;
+    return 0;
+  });
+  const world = await open(kernel);
   world.sync();
   startTask(world, 5, "large", udpPorts(10_000, 2000));
   startTask(world, 6, "small", udpPorts(53, 1));
   await world.mesh.settle();
   const position = [...world.taken].indexOf("mesh udp 53");
   assert.ok(position >= 0 && position <= portsPerBlock, `it was number ${position}`);
+  assert.ok(takenAtFlush < 4 * portsPerBlock, `its earlier flows ended after ${takenAtFlush} ports`);
 });
 
 test("a port that is in use holds up no other, and only it is tried again", async (t) => {

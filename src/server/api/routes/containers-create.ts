@@ -22,10 +22,10 @@ export const containerCreateRoutes: readonly Route[] = [{ method: "POST", path: 
 
 async function create(call: Call, modules: ApiModules): Promise<Reply> {
   const settings = modules.settings();
-  const json = checkListSizes(await call.json());
+  const body = checkListSizes(await call.json());
   // Each pass over a range of ports may take tens of milliseconds.
   await nextTurn();
-  const { spec, warnings } = parseContainer(json, call.version, {
+  const { spec, warnings } = parseContainer(body, call.version, {
     ...settings.containers,
     cgroupVersion: modules.host.cgroupVersion,
     runtimes: Object.keys(settings.runtimes),
