@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { edgeLabelWarnings } from "../../../features/edge/mod.ts";
 import type { ServiceChange } from "../../../features/policy/mod.ts";
@@ -88,6 +89,8 @@ async function createOne(call: Call, modules: ApiModules): Promise<Reply> {
   await checkVolumesExist({ before: undefined, after: accepted }, modules, call.gone);
   const parsed = await pinLocalImage(accepted, { before: undefined, images: modules.images });
   const { spec, warnings } = await pinImage(withAuth(parsed, call), call, modules);
+  // Parsing thousands of ports takes as long as storing them.
+  await nextTurn();
   const service = await control.createService(spec);
   return json(
     {
@@ -110,6 +113,7 @@ async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const accepted = acceptServiceLabels(parsed, service.spec, await modules.swarm.nodes());
   checkServiceLabelNames(accepted, { stored: service, userAgent: call.headers["user-agent"] });
   if (options.rollback === "") await checkVolumesExist({ before: service.spec, after: accepted }, modules, call.gone);
+  await nextTurn();
   const pinned = await pinLocalImage(accepted, { before: service, images: modules.images });
   const { spec, warnings } = await pinImage(withAuth(pinned, call), call, modules);
   const updated = await control.updateService(service.id, version, spec, options);

@@ -60,13 +60,15 @@ export function statusOfContainer(container: ContainerRecord | undefined): Statu
 export function statusOfPorts(task: Task, bound: readonly PortBinding[]): StatusFields {
   const wanted = portsOfAssigned(task).filter(isHostPort);
   if (wanted.length === 0) return {};
+
+  // The host port 0 stands for any, which is the first.
+  const bindings = new Map<string, PortBinding>();
+  for (const binding of bound.toReversed()) {
+    const { protocol, containerPort } = binding;
+    for (const hostPort of [0, binding.hostPort]) bindings.set(`${protocol} ${containerPort} ${hostPort}`, binding);
+  }
   const ports = wanted.map((port): PortConfig => {
-    const found = bound.find(
-      ({ protocol, containerPort, hostPort }) =>
-        protocol === protocolOf(port) &&
-        containerPort === port.targetPort &&
-        (port.publishedPort === 0 || port.publishedPort === hostPort),
-    );
+    const found = bindings.get(`${protocolOf(port)} ${port.targetPort} ${port.publishedPort}`);
     return found === undefined ? port : { ...port, publishedPort: found.hostPort };
   });
   return { ports };

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { Hub } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
@@ -46,6 +47,8 @@ import type { Sealing } from "./swarm-keys.ts";
 export type { ClaimsView, Draft, ObjectChange, View } from "./draft.ts";
 export type { Kind, Objects, SwarmObject } from "./object-records.ts";
 export { checkVersion, madeIn, specIndexOf } from "./object-versions.ts";
+
+const largeBatchBytes = 64 * 1024;
 
 interface PendingWrite {
   readonly act: (draft: DraftView) => unknown;
@@ -279,6 +282,8 @@ export class ObjectStore implements ClaimsView, Disposable {
     }
     crashPoint("swarm.commit");
     sealing?.adopt();
+    // The listeners have just read the changes, and the writers and the next batch will read them too.
+    if (batch.bytes > largeBatchBytes) await nextTurn();
     for (const { notify } of results) notify();
   }
 
