@@ -4,6 +4,7 @@ import type { IpAddress, IpFamily } from "../../lib/base/ip.ts";
 import { contains } from "../../lib/base/ip.ts";
 import { systemLinks } from "../../lib/base/link-table.ts";
 import { noMeter } from "../../lib/base/meter.ts";
+import { openFileLimit } from "../../lib/base/open-files.ts";
 import type { Netns } from "../kernel/mod.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import { KnownNetworks } from "./catalogue/known-networks.ts";
@@ -216,7 +217,17 @@ function wireHost(options: NetworksOptions, earlier: DriverStage, later: () => L
   const { kernel, config, swarm, engineId, store, seal, clock, random, log, listeners = systemListeners } = options;
   const { catalogue, hasIpv6, bridgeDefaults, remote, driver } = earlier;
   const known = new KnownNetworks(catalogue, swarm);
-  const hostPorts = new HostPorts({ kernel, store, seal, listeners, clock, log, hasIpv6, ephemeral: ephemeralPorts() });
+  const hostPorts = new HostPorts({
+    kernel,
+    store,
+    seal,
+    listeners,
+    clock,
+    log,
+    hasIpv6,
+    ephemeral: ephemeralPorts(),
+    maxOpenFiles: openFileLimit(),
+  });
   const bridgeNetworks = () => catalogue.networks().filter(({ spec }) => spec.driver === "bridge" && !spec.configOnly);
   const bridges = (): readonly string[] => [
     ...bridgeNetworks().map((network) => bridgeName(network, bridgeDefaults)),

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { create } from "@bufbuild/protobuf";
 import { isCheckout, programPath } from "../../lib/base/installation.ts";
+import { openFileLimit } from "../../lib/base/open-files.ts";
 import {
   type ContainerSpec,
   ContainerSpec_UlimitSchema,
@@ -53,7 +53,7 @@ const maxOpenFiles = 1_048_576n;
 function withOpenFiles(ulimits: ContainerSpec["ulimits"]): ContainerSpec["ulimits"] {
   if (ulimits.some(({ name }) => name === "nofile")) return ulimits;
 
-  const [, own] = /^Max open files +\S+ +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1")) ?? [];
+  const own = openFileLimit();
   const limit = own !== undefined && BigInt(own) < maxOpenFiles ? BigInt(own) : maxOpenFiles;
   return [...ulimits, create(ContainerSpec_UlimitSchema, { name: "nofile", soft: limit, hard: limit })];
 }

@@ -149,3 +149,24 @@ test("a port that is in use holds up no other, and only it is tried again", asyn
   await world.advanceInTurns(2000);
   assert.deepEqual([pathsIn(world).length, world.mesh.refused()], [50, []]);
 });
+
+test("few of many refused ports are tried each second, and all open once one can", async (t) => {
+  const world = await open();
+  const attempts = t.mock.method(world.hostPorts, "reserve", () => assert.fail("too many open files"));
+  world.sync();
+  startTask(world, 5, "s", udpPorts(10_000, 200));
+  await world.mesh.settle();
+
+  attempts.mock.resetCalls();
+  await world.advanceInTurns(3000);
+  await world.mesh.settle();
+  const holders = attempts.mock.calls.map((call) => call.arguments[0]?.holder);
+  assert.ok(holders.length > 0 && holders.length <= 32, `${holders.length} attempts`);
+  assert.equal(new Set(holders).size, holders.length);
+  assert.equal(world.mesh.refused().length, 200);
+
+  attempts.mock.restore();
+  await world.advanceInTurns(1500);
+  await world.mesh.settle();
+  assert.deepEqual([pathsIn(world).length, world.mesh.refused()], [200, []]);
+});

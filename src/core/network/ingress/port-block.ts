@@ -52,6 +52,8 @@ export interface MeshContext {
 
 /** A service's own transaction takes as long as so many ports. */
 const portsPerService = 8;
+/** Refused ports take turns, because thousands may be refused for a long time. */
+const retriesPerPass = 8;
 
 /** The work of one pass on the ports that have changed, by their keys. Ports that are in neither stay as they are. */
 interface Pass {
@@ -66,7 +68,7 @@ interface Pass {
  */
 export class PortBlock {
   readonly published = new Map<string, PublishedMeshPort>();
-  /** The errors of the ports that are not as they should be. Each pass tries these again. */
+  /** The errors of the ports that are not as they should be. Each pass tries the first of them again. */
   refused: ReadonlyMap<string, unknown> = new Map();
   readonly #deps: PortBlockDeps;
   readonly #context: MeshContext;
@@ -93,9 +95,17 @@ export class PortBlock {
 
   /** Brings the marked ports into the kernel. Failures are logged and kept in `refused`. Calls must not overlap. */
   async program(signal: AbortSignal): Promise<void> {
-    const keys = [...new Set([...this.#changed, [...this.refused.keys()]].flat())];
+    const retried = [...this.refused.keys().take(retriesPerPass)];
+    await this.#runPass(retried, signal);
+    // Whatever was in the way of one port may have gone for all.
+    const hasRecovered = retried.some((key) => !this.refused.has(key));
+    if (hasRecovered) await this.#runPass([...this.refused.keys()], signal);
+  }
+
+  async #runPass(retried: readonly string[], signal: AbortSignal): Promise<void> {
+    const keys = new Set([...this.#changed, retried].flat());
     this.#changed.clear();
-    if (keys.length === 0) return;
+    if (keys.size === 0) return;
 
     const pass: Pass = { opening: new Map(), closing: new Set(), errors: new Map() };
     try {
@@ -107,6 +117,7 @@ export class PortBlock {
       for (const key of pass.opening.keys()) this.#doubtful.add(key);
     }
     this.#report(pass.errors);
+    this.refused = new Map([...[...this.refused].filter(([key]) => !keys.has(key)), ...pass.errors]);
   }
 
   /** Unpublishes all ports. Idempotent. */
@@ -118,7 +129,7 @@ export class PortBlock {
   }
 
   /** Does all that must come before the kernel leads clients to the tasks. */
-  async #prepare(keys: readonly string[], pass: Pass, signal: AbortSignal): Promise<void> {
+  async #prepare(keys: Iterable<string>, pass: Pass, signal: AbortSignal): Promise<void> {
     const owned: PortOwner[] = [];
     for (const key of keys) {
       const owner = this.#context.owners.ownerOf(key);
@@ -284,7 +295,6 @@ export class PortBlock {
       };
       this.#deps.log.warn("cannot publish a service's port on this node, trying again", facts);
     }
-    this.refused = errors;
   }
 }
 

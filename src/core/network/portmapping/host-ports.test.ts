@@ -17,7 +17,7 @@ type Protocol = "tcp" | "udp";
 const relay = { ipv4: parseIp("127.0.0.1"), ipv6: undefined };
 
 /** Host ports with real sockets. */
-function openPorts() {
+function openPorts(maxOpenFiles?: number) {
   const opened: SocketRequest[] = [];
   const openSocket: Kernel["openSocket"] = (_ns, request) => {
     const descriptor = openBoundSocket(request);
@@ -26,7 +26,13 @@ function openPorts() {
   };
   const stored = { store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)), log: silentLog };
   const host = { listeners: systemListeners, hasIpv6: true, ephemeral: { first: 20_000, last: 29_999 } };
-  const ports = new HostPorts({ ...stored, ...host, clock: systemClock, kernel: { openSocket } as Kernel });
+  const ports = new HostPorts({
+    ...stored,
+    ...host,
+    maxOpenFiles,
+    clock: systemClock,
+    kernel: { openSocket } as Kernel,
+  });
 
   /** Reserves a port in both families. Resolves to its number, which is any free one for 0. */
   const reserve = async (protocol: Protocol, { hostPort = 0, containerPort = 80 } = {}) => {
@@ -74,7 +80,14 @@ test("one socket keeps a port from all programs in both families, and a program'
   }
 });
 
-test("that socket relays connections over IPv6, and resets those over IPv4", async () => {
+test("ports leave some descriptors to the rest of the process", async () => {
+  await using host = openPorts(20);
+  for (let containerPort = 1; containerPort <= 19; containerPort++) await host.reserve("udp", { containerPort });
+  await assert.rejects(host.reserve("udp"), /too many open files: each port needs one, and weftd may have 20/);
+  assert.equal(host.opened.length, 19);
+});
+
+test("a socket for both families relays connections over IPv6, and resets those over IPv4", async () => {
   await using server = createServer((client) => client.end("relayed")).listen(0, "127.0.0.1");
   await once(server, "listening");
   await using host = openPorts();
@@ -85,7 +98,7 @@ test("that socket relays connections over IPv6, and resets those over IPv4", asy
   assert.equal(await text(connect(port, "::1")), "relayed");
 });
 
-test("that socket relays datagrams over IPv6, and drops those over IPv4", async () => {
+test("a socket for both families relays datagrams over IPv6, and drops those over IPv4", async () => {
   await using server = createSocket("udp4").bind(0, "127.0.0.1");
   await once(server, "listening");
   await using host = openPorts();

@@ -34,6 +34,8 @@ import { type HostPortNumber, type Reservation, Reservations } from "./reservati
 
 /** Opening or closing the sockets of so many ports takes about ten milliseconds. */
 const portsPerTurn = 256;
+/** Ports leave this share of the descriptors to the API, containers and the swarm. */
+const sparedShare = 0.05;
 
 interface PortSearch {
   readonly publish: PortPublish;
@@ -87,6 +89,8 @@ interface HostPortsDeps extends Omit<HostProgramsDeps, "ownAddresses"> {
   readonly kernel: Kernel;
   readonly hasIpv6: boolean;
   readonly ephemeral: PortRange;
+  /** The limit of this process, if it has one. */
+  readonly maxOpenFiles?: number | undefined;
 }
 
 /**
@@ -102,6 +106,7 @@ export class HostPorts implements AsyncDisposable {
   readonly #log: Log;
   readonly #hasIpv6: boolean;
   readonly #ephemeral: PortRange;
+  readonly #maxOpenFiles: number;
   readonly #reservations = new Reservations();
   readonly #servers: PortServers;
   /** Reports a port that was reserved or released. */
@@ -117,6 +122,7 @@ export class HostPorts implements AsyncDisposable {
     this.#servers = new PortServers(options.log, rateLimitedWarn(options.log, options.clock));
     this.#hasIpv6 = options.hasIpv6;
     this.#ephemeral = options.ephemeral;
+    this.#maxOpenFiles = options.maxOpenFiles ?? Number.POSITIVE_INFINITY;
     this.#next = options.ephemeral.first;
   }
 
@@ -283,7 +289,7 @@ export class HostPorts implements AsyncDisposable {
   /** Takes 0.0.0.0 and [::] with one socket, if nothing is in the way. Otherwise `#take` finds out what is. */
   #takeTogether(bindings: readonly PortBinding[], request: Holder): boolean {
     const binding = bindings[1];
-    if (binding === undefined || binding.protocol === "sctp") return false;
+    if (binding === undefined || binding.protocol === "sctp" || this.#isFull) return false;
     if (!bindings.every(({ hostAddress }) => isUnspecified(hostAddress))) return false;
     if (bindings.some((one) => this.#blocking(one, request) ?? this.#refusal(one, request))) return false;
 
@@ -332,6 +338,10 @@ export class HostPorts implements AsyncDisposable {
 
     const refusal = this.#refusal(binding, request);
     if (refusal !== undefined) throw new EngineError("conflict", describeFailure(binding, request, refusal));
+    if (this.#isFull) {
+      const reason = `too many open files: each port needs one, and weftd may have ${this.#maxOpenFiles}. Raise its limit`;
+      throw new EngineError("internal", describeFailure(binding, request, reason));
+    }
 
     let descriptor: number | undefined;
     try {
@@ -347,6 +357,10 @@ export class HostPorts implements AsyncDisposable {
       }
     }
     this.#add({ binding, bindings: [binding], descriptor }, request);
+  }
+
+  get #isFull(): boolean {
+    return this.#reservations.size >= this.#maxOpenFiles * (1 - sparedShare);
   }
 
   /** Why a service must leave the port to a program of the host. */

@@ -77,6 +77,8 @@ export class HostPrograms implements AsyncDisposable {
   readonly #watched = new Map<string, Watched>();
   readonly #configuredForSsh: RecentReading;
   readonly #ofSsh: RecentReading;
+  /** The listeners in the last reading of each protocol whose ports `remember` has not been called for. */
+  readonly #unasked = new Map<string, { readonly at: Instant; readonly byPort: Map<number, HostPort[]> }>();
   readonly #checked = new Condition();
   #timer: Disposable | undefined;
   #isClosed = false;
@@ -119,7 +121,7 @@ export class HostPrograms implements AsyncDisposable {
   async remember(wanted: WantedPort): Promise<void> {
     const { serviceId, protocol, port } = wanted;
     if (protocol === "sctp") return;
-    const found = (await this.#readOthers(protocol)).filter((one) => one.port === port);
+    const found = await this.#listenersOn(protocol, port);
     if (found.length === 0) return;
 
     const isSsh = protocol === "tcp" && (await this.#isSshPort(port));
@@ -189,6 +191,19 @@ export class HostPrograms implements AsyncDisposable {
     return [...this.#watched.values()].filter(
       ({ listener }) => listener.serviceId === serviceId && listener.protocol === protocol && listener.port === port,
     );
+  }
+
+  /** One reading serves all ports of a range that are in use, because the kernel's table has weftd's thousands too. */
+  async #listenersOn(protocol: MetListener["protocol"], port: number): Promise<readonly HostPort[]> {
+    const now = this.#deps.clock.now();
+    let reading = this.#unasked.get(protocol);
+    if (reading === undefined || now - reading.at >= checkEveryMs || !reading.byPort.has(port)) {
+      reading = { at: now, byPort: Map.groupBy(await this.#readOthers(protocol), (one) => one.port) };
+      this.#unasked.set(protocol, reading);
+    }
+    const found = reading.byPort.get(port) ?? [];
+    reading.byPort.delete(port);
+    return found;
   }
 
   async #readOthers(protocol: MetListener["protocol"]): Promise<readonly HostPort[]> {

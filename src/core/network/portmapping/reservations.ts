@@ -38,6 +38,12 @@ export class Reservations {
   readonly changes = new Hub<HostPortNumber>();
   readonly #byHolder = new Map<string, Set<Reservation>>();
   readonly #byPort = new Map<number, readonly Reservation[]>();
+  #count = 0;
+
+  /** The number of reservations, which have a socket each. */
+  get size(): number {
+    return this.#count;
+  }
 
   all(): readonly Reservation[] {
     return [...this.#byPort.values()].flat();
@@ -60,6 +66,7 @@ export class Reservations {
 
   add(reservation: Reservation): void {
     const { holder, binding } = reservation;
+    this.#count += 1;
     enterGroup(this.#byHolder, holder, reservation);
     this.#byPort.set(codeOf(binding), this.on(binding).concat(reservation));
     this.changes.emit(binding);
@@ -74,6 +81,7 @@ export class Reservations {
     if (others.length > 0) this.#byPort.set(codeOf(binding), others);
     else this.#byPort.delete(codeOf(binding));
     leaveGroup(this.#byHolder, holder, reservation);
+    this.#count -= 1;
     this.changes.emit(binding);
 
     if (server?.running !== undefined) {
