@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { isCheckout, programPath } from "../../lib/base/installation.ts";
