@@ -32,7 +32,7 @@ export function findInvalidCommands(home: string, project: Project, files: reado
     });
 }
 
-function textsOfPage(page: string): readonly Located[] {
+export function textsOfPage(page: string): readonly Located[] {
   const code = /^ *```(?<language>\w*)\n(?<block>[\s\S]*?)^ *```|^ {4}(?<line>(?:\.\/)?weft .*)|`(?<span>[^`]+)`/gm;
   return [...page.matchAll(code)].flatMap(({ groups = {}, index: offset }): readonly Located[] => {
     const { language, block, line, span } = groups;

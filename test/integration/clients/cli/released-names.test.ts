@@ -1,6 +1,7 @@
 // Compares the tables of commands, flags, daemon.json keys and labels with those of the last release.
 // `spellings.test.ts` has the values of labels, and `tools/api/released.test.ts` the API. No host is started.
 import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { type Command, type Option, parseArguments } from "../../../../src/clients/cli/command.ts";
 import { findCommand } from "../../../../src/clients/cli/commands.ts";
@@ -9,6 +10,8 @@ import { presentNames } from "../../../../src/lib/base/labels/earlier-names.ts";
 import type { Label } from "../../../../src/lib/base/labels/model.ts";
 import { labelTable } from "../../../../src/lib/base/labels/table.ts";
 import * as daemon from "../../../../src/server/daemon/options.ts";
+import { commandProblems } from "../../../../tools/checks/command-line.ts";
+import { textsOfPage } from "../../../../tools/checks/commands.ts";
 import { unpackRelease } from "../../../support/earlier-release.ts";
 
 /** The release has hidden its earlier names, which worked there. */
@@ -148,6 +151,18 @@ test("each hidden name of the release works, or is refused with the present one"
     }
   }
   assert.ok(refused.includes("backup") && refused.includes("check"));
+});
+
+test("each command in the release's guides works, but for those that switched the safe behaviour on or off", async () => {
+  using tree = await unpackRelease("65f3210c", ["README.md", "docs"]);
+  // The reference is tried above. The other two pages name chains, and commands that the release refused.
+  const exclude = ["commands", "api", "data-plane", "upgrades"].map((name) => `docs/${name}.md`);
+  const pages = globSync(["README.md", "docs/*.md"], { cwd: tree.path, exclude });
+  const texts = pages.flatMap((page) => textsOfPage(readFileSync(`${tree.path}/${page}`, "utf8")));
+  const refused = new Set(texts.flatMap(commandProblems).map((problem) => /^"weft (.*?)"/.exec(problem)?.[1] ?? ""));
+
+  const subjects = new Set(refused.values().map((line) => /^(defaults|policy (un)?lock)\b/.exec(line)?.[0] ?? line));
+  assert.deepEqual(subjects, new Set(["defaults", "policy lock", "policy unlock"]));
 });
 
 /** Each line is a use of a setting. A change that could keep weftd from starting, or ignore a setting, removes one. */
