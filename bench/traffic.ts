@@ -173,7 +173,9 @@ interface TaskOptions {
 /** Starts a service whose only task sleeps. Returns the words that enter it, and its address on the network. */
 export async function startTask(engine: Engine, { name, host, network, flags = [] }: TaskOptions) {
   const options = ["--name", name, "--network", network, "--constraint", `node.hostname==host${host + 1}`, ...flags];
-  await docker(engine, 0, "service", "create", "-d", "--no-resolve-image", ...options, "toolbox", "sleep", "100000");
+  // For a name, dockerd would wait for a registry.
+  const image = await docker(engine, host, "image", "inspect", "--format", "{{.Id}}", "toolbox");
+  await docker(engine, 0, "service", "create", "-d", "--no-resolve-image", ...options, image, "sleep", "100000");
   const find = async () => (await docker(engine, host, "ps", "-q", "-f", `name=^${name}.1`)) || undefined;
   const id = await eventually(`${name} runs`, find);
   return {
