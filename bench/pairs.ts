@@ -6,10 +6,10 @@ export interface Variant {
   readonly isDirect?: boolean;
   readonly isEncrypted?: boolean;
   readonly hasPolicy?: boolean;
-  readonly via?: "virtual IP" | "mesh" | "mesh on the task's node";
+  readonly via?: "virtual IP" | "mesh";
 }
 
-/** The server is on the second host. Disposal removes the services, which frees their published ports. */
+/** The server is on the second host, and the mesh is entered at the first. Disposal removes the services, which frees their published ports. */
 export async function startPair(engine: Engine, index: number, variant: Variant): Promise<Ends & AsyncDisposable> {
   const { isDirect, isEncrypted, hasPolicy, via } = variant;
   const [network, server, client] = [`net${index}`, `s${index}`, `c${index}`];
@@ -19,10 +19,10 @@ export async function startPair(engine: Engine, index: number, variant: Variant)
     [Symbol.asyncDispose]: async () => void (await docker(engine, 0, "service", "rm", ...services)),
   });
 
-  if (via === "mesh" || via === "mesh on the task's node") {
+  if (via === "mesh") {
     const flags = [`--publish=${portRange}:${portRange}`];
     const serving = await startTask(engine, { name: server, host: 1, network, flags });
-    const address = engine.hosts[via === "mesh" ? 0 : 1]?.address ?? "";
+    const address = engine.hosts[0]?.address ?? "";
     return { client: inNamespace(engine.switchNamespace), server: serving.inside, address, ...removing(server) };
   }
 

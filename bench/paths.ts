@@ -14,8 +14,7 @@ const runs = z.coerce.number().int().positive().parse(runsText);
 const variants: Readonly<Record<string, Variant>> = {
   overlay: {},
   "virtual IP": { via: "virtual IP" },
-  "routing mesh, task on another node": { via: "mesh" },
-  "routing mesh, task on the node that is called": { via: "mesh on the task's node" },
+  "routing mesh": { via: "mesh" },
   "encrypted overlay": { isEncrypted: true },
 };
 const kinds: readonly Kind[] = ["throughput", "requests", "connections"];

@@ -172,7 +172,8 @@ interface TaskOptions {
 
 /** Starts a service whose only task sleeps. Returns the words that enter it, and its address on the network. */
 export async function startTask(engine: Engine, { name, host, network, flags = [] }: TaskOptions) {
-  const options = ["--name", name, "--network", network, "--constraint", `node.hostname==host${host + 1}`, ...flags];
+  const nodeId = await docker(engine, host, "info", "--format", "{{.Swarm.NodeID}}");
+  const options = ["--name", name, "--network", network, "--constraint", `node.id==${nodeId}`, ...flags];
   // For a name, dockerd would wait for a registry.
   const image = await docker(engine, host, "image", "inspect", "--format", "{{.Id}}", "toolbox");
   await docker(engine, 0, "service", "create", "-d", "--no-resolve-image", ...options, image, "sleep", "100000");
