@@ -51,6 +51,8 @@ export function obeyInputObjects(families: readonly IpFamily[]): readonly Kernel
       { kind: "neighbour", ns: "host", link: entryLink, ip, mac: exitLinkMac },
       // The local table comes before the rules of VPNs. A rule of our own would slow down all of the host's routing.
       { kind: "route", ns: "host", route: { destination, link: entryLink, table: localTable } },
+      // Hosts with VRFs look there last.
+      { kind: "route", ns: "host", route: { destination, link: entryLink } },
     );
   }
   return objects;

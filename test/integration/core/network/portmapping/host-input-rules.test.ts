@@ -108,6 +108,17 @@ inOwnMachine(import.meta.filename, () => {
       shell(`ip link add vpn0 up type veth; ip route add 169.254.0.0/16 dev vpn0 table 52
         ip rule add priority 5270 lookup 52`);
       assert.equal(await tcpCall(world.kernel, world.outside, { ip: hostIp, port: 18080 }), outsideIp);
+
+      // With VRFs the local table comes late. wg-quick looks at the main table first.
+      shell(`ip rule add priority 32765 lookup local; ip rule delete priority 0
+        ip rule add priority 5260 lookup main suppress_prefixlength 0; ip rule add priority 5200 to ${hostIp} lookup local`);
+      using _rules = {
+        [Symbol.dispose]: () =>
+          shell(
+            "ip rule add priority 0 lookup local; for one in 5200 5260 32765; do ip rule delete priority $one; done",
+          ),
+      };
+      assert.equal(await tcpCall(world.kernel, world.outside, { ip: hostIp, port: 18080 }), outsideIp);
     } finally {
       server.close();
       shell("ip rule delete priority 5270; ip link delete vpn0");
