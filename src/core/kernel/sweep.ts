@@ -158,7 +158,7 @@ function sweepLearnt({ nft, units }: World, ns: Netns): Promise<readonly KernelO
   return nft.use(ns, async (context) => {
     const removeElements: NftElement[] = [];
     const again: NftElement[] = [];
-    for (const table of ourTables(context.query("list tables", "list tables") ?? "")) {
+    for (const table of ourTables((await context.queryAside("list tables", "list tables")) ?? "")) {
       const claimed = units.elementsOf(ns, table);
       const ids = new Set(claimed.map(elementId));
       const listing = (await context.queryAside("list table", `list table ${tableId(table)}`)) ?? "";
@@ -223,7 +223,7 @@ function sweepTables({ nft, units }: World, ns: Netns): Promise<readonly KernelO
     const removeTables: NftTable[] = [];
     const removeElements: NftElement[] = [];
     const again: NftElement[] = [];
-    for (const table of ourTables(context.query("list tables", "list tables") ?? "")) {
+    for (const table of ourTables((await context.queryAside("list tables", "list tables")) ?? "")) {
       const [claim] = units.claims.withKey(objectKey({ kind: "nft-table", ns, table }));
       // Such a table has lost its unclaimed elements when this process loaded it.
       if (claim?.object.kind === "nft-table" && claim.object.table.isWhole === true) continue;
