@@ -112,7 +112,17 @@ export class MeshFlows implements Disposable {
       if (pending !== undefined) await this.#cutBackends(pending);
     });
     await this.#cuttingBackends;
-    await this.#cuttingPorts;
+    await this.cutNewPorts();
+  }
+
+  /** Ends the flows of `cutEarlier` and `cutUntranslated` without waiting for other ports. Never rejects. */
+  cutNewPorts(): Promise<void> {
+    this.#cuttingPorts = this.#cuttingPorts.then(async () => {
+      const ports = this.#ports;
+      this.#ports = undefined;
+      if (ports !== undefined) await this.#cutPorts(ports);
+    });
+    return this.#cuttingPorts;
   }
 
   /** Ends flows to backends that ended while weftd was not running. Never rejects. */
@@ -135,17 +145,11 @@ export class MeshFlows implements Disposable {
     return this.#pending;
   }
 
-  /** A new port's clients do not wait for the ports of other services. */
   #schedulePorts(): PendingPorts {
-    if (this.#ports !== undefined) return this.#ports;
-    const ports: PendingPorts = { earlier: new Map(), untranslated: new Set() };
-    this.#ports = ports;
-    this.#cuttingPorts = this.#cuttingPorts.then(async () => {
-      await nextTurn();
-      this.#ports = undefined;
-      await this.#cutPorts(ports);
-    });
-    return ports;
+    // Neither promise rejects.
+    if (this.#ports === undefined) void nextTurn().then(() => this.cutPending());
+    this.#ports ??= { earlier: new Map(), untranslated: new Set() };
+    return this.#ports;
   }
 
   async #cutPorts({ earlier, untranslated }: PendingPorts): Promise<void> {

@@ -112,7 +112,7 @@ test("each of a few ports has its own counter", async () => {
 test("a service does not wait for another one's thousands of ports", async (t) => {
   const kernel = openFakeKernel();
   let takenAtFlush = Number.NaN;
-  t.mock.method(kernel, "flushConntrack", async (where: Netns, { originalPorts }: ConntrackMatch) => {
+  const flush = t.mock.method(kernel, "flushConntrack", async (where: Netns, { originalPorts }: ConntrackMatch) => {
     if (where === "host" && originalPorts?.has(53)) takenAtFlush = world.taken.size;
     return 0;
   });
@@ -124,6 +124,7 @@ test("a service does not wait for another one's thousands of ports", async (t) =
   const position = [...world.taken].indexOf("mesh udp 53");
   assert.ok(position >= 0 && position <= portsPerBlock, `it was number ${position}`);
   assert.ok(takenAtFlush < 4 * portsPerBlock, `its earlier flows ended after ${takenAtFlush} ports`);
+  assert.ok(flush.mock.callCount() <= 6, `${flush.mock.callCount()} searches`);
 });
 
 test("a port that is in use holds up no other, and only it is tried again", async (t) => {

@@ -28,13 +28,18 @@ export class PortBlocks {
     this.#context = context;
     const options = {
       clock: deps.clock,
-      apply: (block: PortBlock, signal: AbortSignal) => this.#program(block, signal),
       // A block logs each port's error itself.
       onRefused: () => {},
       keysPerTurn: 16,
     };
-    this.#small = new KeyedLoop(options);
-    this.#bulk = new KeyedLoop(options);
+    this.#small = new KeyedLoop({
+      ...options,
+      apply: (block, signal) => this.#program(block, { isBulk: false }, signal),
+    });
+    this.#bulk = new KeyedLoop({
+      ...options,
+      apply: (block, signal) => this.#program(block, { isBulk: true }, signal),
+    });
   }
 
   /** Marks ports that may have changed. */
@@ -80,8 +85,10 @@ export class PortBlocks {
   }
 
   /** @throws if a port was refused, so that the loop tries the block again. */
-  async #program(block: PortBlock, signal: AbortSignal): Promise<void> {
+  async #program(block: PortBlock, { isBulk }: { readonly isBulk: boolean }, signal: AbortSignal): Promise<void> {
     await this.#mutex.run("", () => block.program(signal));
+    // The blocks of a bulk change share one search at its end, for which no other service should wait.
+    if (!isBulk && !this.#bulk.isIdle) void this.#context.flows.cutNewPorts(); // never rejects
     if (block.refused.size > 0) throw new EngineError("unavailable", "some ports were refused");
   }
 }
