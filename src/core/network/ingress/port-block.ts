@@ -95,11 +95,12 @@ export class PortBlock {
 
   /** Brings the marked ports into the kernel. Failures are logged and kept in `refused`. Calls must not overlap. */
   async program(signal: AbortSignal): Promise<void> {
-    const retried = [...this.refused.keys().take(retriesPerPass)];
-    await this.#runPass(retried, signal);
-    // Whatever was in the way of one port may have gone for all.
-    const hasRecovered = retried.some((key) => !this.refused.has(key));
-    if (hasRecovered) await this.#runPass([...this.refused.keys()], signal);
+    const retried = new Map(this.refused.entries().take(retriesPerPass));
+    await this.#runPass([...retried.keys()], signal);
+    // Whatever has changed for one port may have changed for all.
+    const hasChanged = ([key, error]: readonly [string, unknown]) =>
+      !this.refused.has(key) || messageOf(this.refused.get(key)) !== messageOf(error);
+    if (retried.entries().some(hasChanged)) await this.#runPass([...this.refused.keys()], signal);
   }
 
   async #runPass(retried: readonly string[], signal: AbortSignal): Promise<void> {

@@ -15,6 +15,7 @@ import * as z from "zod";
 import { Hub } from "../../../lib/base/async.ts";
 import type { Clock, Instant } from "../../../lib/base/clock.ts";
 import { Condition } from "../../../lib/base/condition.ts";
+import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
 import {
   anyAddress,
   familyOf,
@@ -75,6 +76,8 @@ export class HostPrograms implements AsyncDisposable {
   readonly #deps: HostProgramsDeps;
   readonly #stored: StoredTable<MetListener>;
   readonly #watched = new Map<string, Watched>();
+  /** The ids in `#watched`, by the number of their port. */
+  readonly #idsByPort = new Map<number, Set<string>>();
   readonly #configuredForSsh: RecentReading;
   readonly #ofSsh: RecentReading;
   /** The listeners in the last reading of each protocol whose ports `remember` has not been called for. */
@@ -99,7 +102,7 @@ export class HostPrograms implements AsyncDisposable {
     await this.#stored.load();
     const now = this.#deps.clock.now();
     for (const listener of this.#stored.values()) {
-      this.#watched.set(idOf(listener), { listener, isListening: false, keptUntil: now + bootWaitMs, wantedAt: now });
+      this.#watch({ listener, isListening: false, keptUntil: now + bootWaitMs, wantedAt: now });
     }
     if (this.#watched.size > 0) await this.#check();
   }
@@ -134,7 +137,7 @@ export class HostPrograms implements AsyncDisposable {
       isSsh: isSsh && !isLoopback(address),
     }));
     for (const listener of changed) {
-      this.#watched.set(idOf(listener), { listener, isListening: true, keptUntil: now + restartWaitMs, wantedAt: now });
+      this.#watch({ listener, isListening: true, keptUntil: now + restartWaitMs, wantedAt: now });
     }
     this.#stored.update({ isComplete: false, changed, removed: [] });
     this.#checkLater();
@@ -187,10 +190,15 @@ export class HostPrograms implements AsyncDisposable {
     await this.#stored.flush();
   }
 
+  #watch(watched: Watched): void {
+    const id = idOf(watched.listener);
+    this.#watched.set(id, watched);
+    enterGroup(this.#idsByPort, watched.listener.port, id);
+  }
+
   #on({ serviceId, protocol, port }: WantedPort): readonly Watched[] {
-    return [...this.#watched.values()].filter(
-      ({ listener }) => listener.serviceId === serviceId && listener.protocol === protocol && listener.port === port,
-    );
+    const onPort = [...(this.#idsByPort.get(port) ?? [])].flatMap((id) => this.#watched.get(id) ?? []);
+    return onPort.filter(({ listener }) => listener.serviceId === serviceId && listener.protocol === protocol);
   }
 
   /** One reading serves all ports of a range that are in use, because the kernel's table has weftd's thousands too. */
@@ -248,8 +256,12 @@ export class HostPrograms implements AsyncDisposable {
   }
 
   #forgetGone(): void {
-    const removed = [...this.#watched].flatMap(([id, watched]) => (this.#isOver(watched) ? id : []));
-    for (const id of removed) this.#watched.delete(id);
+    const over = [...this.#watched].filter(([, watched]) => this.#isOver(watched));
+    for (const [id, { listener }] of over) {
+      this.#watched.delete(id);
+      leaveGroup(this.#idsByPort, listener.port, id);
+    }
+    const removed = over.map(([id]) => id);
     this.#stored.update({ isComplete: false, changed: [], removed });
     if (removed.length > 0) this.changes.emit();
     this.#checked.notify();
@@ -259,12 +271,12 @@ export class HostPrograms implements AsyncDisposable {
   async #observe(): Promise<void> {
     const byProtocol = Map.groupBy(this.#watched.values(), ({ listener }) => listener.protocol);
     for (const [protocol, group] of byProtocol) {
-      const present = await this.#readOthers(protocol);
+      const present = Map.groupBy(await this.#readOthers(protocol), ({ port }) => port);
       const now = this.#deps.clock.now();
       for (const watched of group) {
         const { address, port } = watched.listener;
         const wasListening = watched.isListening;
-        watched.isListening = present.some((one) => one.address === address && one.port === port);
+        watched.isListening = present.get(port)?.some((one) => one.address === address) === true;
         // It may have listened until just now.
         if (wasListening || watched.isListening) watched.keptUntil = now + restartWaitMs;
         if (this.#deps.ownAddresses(watched.listener).length > 0) watched.wantedAt = now;
