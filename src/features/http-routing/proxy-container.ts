@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { create } from "@bufbuild/protobuf";
 import { isCheckout, programPath } from "../../lib/base/installation.ts";
 import { openFileLimit } from "../../lib/base/open-files.ts";
