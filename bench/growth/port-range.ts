@@ -1,10 +1,9 @@
 // A service with a range of UDP ports on three hosts, and a service with one port that begins at the same time:
-// node bench/growth/port-range.ts [--profiles FOLDER] [PORTS [-- FLAG OF WEFTD…]]. As root.
+// node bench/growth/port-range.ts [PORTS [FLAG OF WEFTD…]]. As root.
 // The time ends when every 64th port has answered on each host, from outside. Then all ports are asked.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import * as z from "zod";
 import { labHost, openLabPaths } from "../../src/clients/lab/mod.ts";
 import { joinHosts, openWeft } from "../engines.ts";
@@ -12,11 +11,7 @@ import { times } from "./model.ts";
 import { create, kinds, remove, untilNoContainers } from "./objects.ts";
 import { ProbedHost, probeFlags } from "./probed-host.ts";
 
-const { values: options, positionals } = parseArgs({
-  options: { profiles: { type: "string" } },
-  allowPositionals: true,
-});
-const [countText = "10000", ...flags] = positionals;
+const [countText = "10000", ...flags] = process.argv.slice(2);
 const portCount = z.coerce.number().int().positive().parse(countText);
 const echoPort = 7;
 
@@ -93,8 +88,7 @@ async function measureAll<T>(title: string, work: () => Promise<T>): Promise<T> 
   // The probes are asked first, because a pause counts from the last request.
   await Promise.all(hosts.map((host) => host.measure(async () => {})));
   const outcome = work();
-  const profileOf = (index: number) => options.profiles && `${options.profiles}/${title} ${index + 1}.cpuprofile`;
-  const costs = await Promise.all(hosts.map((host, index) => host.measure(() => outcome, profileOf(index))));
+  const costs = await Promise.all(hosts.map((host) => host.measure(() => outcome)));
   const texts = costs.map(({ cost }) => `${cost.cpuMs.toFixed(0)} (${cost.pauseMs.toFixed(0)})`);
   console.log(`${title}, CPU ms of each host (the longest pause): ${texts.join(", ")}`);
   return await outcome;
