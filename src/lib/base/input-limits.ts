@@ -17,5 +17,5 @@ export const inputLimits = {
   networks: 1000,
   /** Each list by which tasks are placed. The scheduler checks it for every node. */
   placementRules: 1000,
-  replicas: 10_000,
+  replicas: 100_000,
 } as const;

@@ -101,8 +101,8 @@ describe("a service's spec", () => {
     ],
     [
       "too many replicas",
-      "Number of replicas must be at most 10000",
-      { spec: { mode: { case: "replicated", value: { replicas: 10_001n } } } },
+      "Number of replicas must be at most 100000",
+      { spec: { mode: { case: "replicated", value: { replicas: 100_001n } } } },
     ],
     ["no mode", "Unrecognized service mode", { spec: { mode: { case: undefined } } }],
     ["the same port twice", "EndpointSpec: duplicate published ports provided", withPorts(port(80, 81), port(82, 81))],
@@ -429,20 +429,5 @@ describe("finding", () => {
     assert.equal((await records.findTask("web.n.taskb")).id, "taskb");
     assert.equal((await records.tasksOfService("s")).length, 2);
     await refused("not-found", "task web.1.taska not found", records.findTask("web.1.taska"));
-  });
-});
-
-describe("a service that was stored with more replicas than the limit", () => {
-  it("can be updated as long as they do not grow", async () => {
-    const specWith = (replicas: bigint) =>
-      specOf("web", { spec: { mode: { case: "replicated", value: { replicas } } } });
-    const created = await services.createService(specOf("web"));
-    await objects.write((draft) => draft.put("service", { ...created, spec: specWith(20_000n) }));
-    const scale = async (replicas: bigint) =>
-      services.updateService("web", versionOf(await records.findService("web")), specWith(replicas), update);
-
-    await scale(20_000n);
-    await scale(15_000n);
-    await refused(...invalid("Number of replicas must be at most 10000"), scale(15_001n));
   });
 });

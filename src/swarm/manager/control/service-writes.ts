@@ -90,7 +90,7 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   const service = draft.get("service", update.id);
   if (service === undefined) throw new ConnectError(`service ${update.id} not found`, Code.NotFound);
   const spec = specToStore(draft, update.spec, { ...update, before: service });
-  checkServiceSpec(spec, service.spec);
+  checkServiceSpec(spec);
   if (service.spec?.mode.case !== update.spec.mode.case) {
     throw new ConnectError("service mode change is not allowed", Code.Unimplemented);
   }
@@ -130,7 +130,7 @@ function specToStore(
   const resolve = (spec: ServiceSpec) => resolveNetworks(draft, withRenamedLabels(spec), local);
   const refusalOf = (tried: ServiceSpec) => {
     const spec = resolve(tried);
-    checkServiceSpec(spec, before?.spec);
+    checkServiceSpec(spec);
     try {
       checkStartOrder(draft, spec);
       checkLabels(draft, spec, before?.id ?? "");

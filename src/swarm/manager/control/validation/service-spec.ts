@@ -14,15 +14,13 @@ const minMemoryBytes = 4n * 1024n * 1024n;
 /**
  * Checks that only need the spec, in swarmkit's order and words. Pure.
  *
- * @param stored is the spec that it replaces. If that has more replicas than the limit, they may stay.
  * @throws {ConnectError} for the first problem.
  */
-export function checkServiceSpec(spec: ServiceSpec, stored?: ServiceSpec): void {
+export function checkServiceSpec(spec: ServiceSpec): void {
   checkServiceName(spec.annotations?.name ?? "");
   if (spec.task === undefined) throw invalid("TaskSpec: missing runtime");
   checkTaskSpec(spec.task);
   checkMode(spec);
-  checkReplicas(spec, stored);
   checkUpdate(spec.update, "update");
   // swarmkit accepts an invalid rollback and fails when it begins.
   checkUpdate(spec.rollback, "rollback");
@@ -72,28 +70,22 @@ function shortFloat(value: number): string {
 
 function checkMode({ mode, update }: ServiceSpec): void {
   switch (mode.case) {
+    case "replicated":
+      if (mode.value.replicas > maxReplicas) throw invalid(`Number of replicas must be at most ${maxReplicas}`);
+      return;
     case "replicatedJob":
+      if (mode.value.maxConcurrent > maxReplicas) {
+        throw invalid(`Maximum concurrent jobs must be at most ${maxReplicas}`);
+      }
+      break;
     case "globalJob":
       break;
-    case "replicated":
     case "global":
       return;
     default:
       throw invalid("Unrecognized service mode");
   }
   if (update !== undefined) throw invalid("Jobs may not have an update config");
-}
-
-function checkReplicas(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
-  const count = concurrentTasksOf(spec);
-  if (count <= maxReplicas || count <= concurrentTasksOf(stored)) return;
-  const subject = spec.mode.case === "replicated" ? "Number of replicas" : "Maximum concurrent jobs";
-  throw invalid(`${subject} must be at most ${maxReplicas}`);
-}
-
-function concurrentTasksOf(spec: ServiceSpec | undefined): bigint {
-  if (spec?.mode.case === "replicated") return spec.mode.value.replicas;
-  return spec?.mode.case === "replicatedJob" ? spec.mode.value.maxConcurrent : 0n;
 }
 
 function checkUpdate(config: UpdateConfig | undefined, which: "update" | "rollback"): void {
