@@ -1,6 +1,7 @@
 import { nameOfApiNode } from "../../../lib/base/api-node.ts";
 import { both } from "../../../lib/base/async.ts";
 import { overwriteLabel } from "../../../lib/base/content-manifest.ts";
+import { valueFor } from "../../../lib/base/groups.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { VolumeStatus } from "../../../server/api/contract/mod.ts";
 import { type FileKind, mountsOf, oneOffLabel, stackLabel, takesPortsLabel } from "../stack/model.ts";
@@ -63,13 +64,18 @@ function withoutPermissions(service: Service): Service {
   return { ...service, Spec: { ...service.Spec, Labels } };
 }
 
+/** What was observed never changes, and a plan asks for each service. */
+const servicesByName = new WeakMap<readonly Service[], ReadonlyMap<string, readonly Service[]>>();
+const tasksByService = new WeakMap<readonly Task[], ReadonlyMap<string | undefined, readonly Task[]>>();
+
 export function findService({ services }: Pick<StackState, "services">, name: string): Service | undefined {
-  return services.find(({ Spec }) => Spec.Name === name);
+  const byName = valueFor(servicesByName, services, () => Map.groupBy(services, ({ Spec }) => Spec.Name));
+  return byName.get(name)?.[0];
 }
 
 export function tasksOf(state: StackState, name: string): readonly Task[] {
-  const id = findService(state, name)?.ID;
-  return state.tasks.filter(({ ServiceID }) => ServiceID === id);
+  const byService = valueFor(tasksByService, state.tasks, () => Map.groupBy(state.tasks, ({ ServiceID }) => ServiceID));
+  return byService.get(findService(state, name)?.ID) ?? [];
 }
 
 /** The manager's list has the volumes of removed services, but not those of global ones. */
