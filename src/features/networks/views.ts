@@ -1,6 +1,8 @@
 // Collects the readings: on a manager from all nodes, and elsewhere from this host.
+
 import { connectsHosts, type Network, type NetworkReader, type Networks } from "../../core/network/mod.ts";
 import type { Clock } from "../../lib/base/clock.ts";
+import { Pacer } from "../../lib/base/pacer.ts";
 import { describeMissingNodes } from "../../lib/problems/mod.ts";
 import { NetworkCalls, type NetworkLayout } from "../../lib/wire/gen/node_networks_pb.ts";
 import {
@@ -40,6 +42,8 @@ interface Sources {
 const timeoutMs = 15_000;
 /** Hosts learn of a new or ended container within this time. */
 const settleMs = 1000;
+
+const networksPerTurn = 128;
 
 const onlyThisHost = "not checked: other hosts' kernels, which only a swarm's manager can read";
 
@@ -90,7 +94,7 @@ async function listNetworks(sources: Sources, signal: AbortSignal): Promise<Netw
     records && (await askAll(sources, async (client, until) => (await client.listNetworks({}, until)).layouts, signal));
 
   const [ofThisHost, ofAllHosts] = [byNetwork(own), byNetwork(all?.answers ?? own)];
-  const summaries = networks.map((network) => {
+  const summaries = await new Pacer(networksPerTurn).map(networks, (network) => {
     const hosts = (network.scope === "swarm" ? ofAllHosts : ofThisHost).get(network.id) ?? [];
     const allocated = records?.allocated.get(network.id);
     return summaryOf({ network, hosts, allocated, nodeNames: records?.nodeNames ?? new Map() });

@@ -28,6 +28,7 @@ const refusalCodes: readonly Code[] = [Code.FailedPrecondition, Code.ResourceExh
 class AttachTimeout extends EngineError {}
 
 const decoded = new WeakMap<NetworkObject, Network>();
+const decodedLists = new WeakMap<readonly NetworkObject[], readonly Network[]>();
 
 /** Each lookup of a network by name lists them all. */
 function decodeOnce(object: NetworkObject): Network {
@@ -88,7 +89,8 @@ export class ClusterNetworks implements SwarmNetworks {
   }
 
   list(): readonly Network[] {
-    return this.#options.managing()?.control.networks().map(decodeOnce) ?? [];
+    const objects = this.#options.managing()?.control.networks() ?? [];
+    return valueFor(decodedLists, objects, () => objects.map(decodeOnce));
   }
 
   find(networkId: string): Network | undefined {

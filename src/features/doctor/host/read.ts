@@ -15,6 +15,7 @@ import {
 import { bypassCounter } from "../../../core/underlay/mod.ts";
 import { familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import { ifMissing, ifUnreadable } from "../../../lib/base/missing.ts";
+import { Pacer } from "../../../lib/base/pacer.ts";
 import type { Node } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { nameOfNode, type Swarm } from "../../../swarm/shared/mod.ts";
@@ -233,9 +234,11 @@ export function silentAddresses(gossip: ReturnType<ReadOptions["gossip"]>): read
 /** The drivers with which each container has a hardware address of its own. */
 const withOwnMacs = new Set(["bridge", "macvlan", "overlay"]);
 
+const networksPerTurn = 64;
+
 async function readNetworks({ networks, examiner }: ReadOptions): Promise<readonly ReadNetwork[]> {
   const all = await networks.list();
-  return all.map((network) => {
+  return await new Pacer(networksPerTurn).map(all, (network) => {
     const { id, spec, pools, vnis } = network;
     return {
       name: spec.name,

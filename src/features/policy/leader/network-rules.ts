@@ -25,10 +25,16 @@ export function publishNetworkRules(term: LeaderContext): Disposable {
   const round = async () => {
     if (unpublished(term.objects).length === 0) return;
     await term.objects.write((draft) => {
-      for (const { id, spec } of unpublished(draft)) writeNetworkRules(draft, id, spec?.annotations?.labels ?? {});
+      for (const { id, spec } of unpublished(draft)) {
+        if (draft.isFull) {
+          loop.trigger();
+          return;
+        }
+        writeNetworkRules(draft, id, spec?.annotations?.labels ?? {});
+      }
     });
   };
-  const loop = new ReconcileLoop(round, { ...term, name: "rules of networks" });
+  const loop: ReconcileLoop = new ReconcileLoop(round, { ...term, name: "rules of networks" });
   loop.trigger();
   return loop;
 }

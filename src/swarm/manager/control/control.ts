@@ -6,6 +6,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { valueFor } from "../../../lib/base/groups.ts";
 import { newSwarmId } from "../../../lib/base/ids.ts";
 import type { Cidr } from "../../../lib/base/ip.ts";
 import { findInvalidLabels } from "../../../lib/base/labels/mistakes.ts";
@@ -232,7 +233,7 @@ export class Control {
   }
 
   networks(): readonly Network[] {
-    return this.#manager.objects.list("network").filter((network) => !isPredefined(network));
+    return groupNetworks(this.#manager.objects.list("network")).created;
   }
 
   network(id: string): Network | undefined {
@@ -241,7 +242,7 @@ export class Control {
 
   /** `bridge` and `host`, which only services use. */
   predefinedNetworks(): readonly Network[] {
-    return this.#manager.objects.list("network").filter(isPredefined);
+    return groupNetworks(this.#manager.objects.list("network")).predefined;
   }
 
   /** Allocates at once, so that impossible requests are refused. */
@@ -354,6 +355,20 @@ function withIngressProblem(node: Node, ingress: Network | undefined): Pick<Node
   if (status?.state !== NodeStatus_State.READY || description === undefined) return undefined;
   if (ingress === undefined || canJoin(node, ingress)) return undefined;
   return { status: { ...status, message: `it publishes no ports: ${describeUnjoinable(node, ingress)}` } };
+}
+
+type NetworkGroups = Readonly<Record<"created" | "predefined", readonly Network[]>>;
+
+/** One request asks for them many times. */
+const networkGroups = new WeakMap<readonly Network[], NetworkGroups>();
+
+function groupNetworks(all: readonly Network[]): NetworkGroups {
+  return valueFor(networkGroups, all, () => {
+    const { created = [], predefined = [] } = Object.groupBy(all, (one) =>
+      isPredefined(one) ? "predefined" : "created",
+    );
+    return { created, predefined };
+  });
 }
 
 function checkNetwork(spec: NetworkSpec, networks: readonly Network[]): void {

@@ -1,3 +1,4 @@
+import { valueFor } from "../../../lib/base/groups.ts";
 import { taskErrorPrefixes, taskErrorReason } from "../../../lib/problems/mod.ts";
 import type { Draft } from "../../shared/state/objects.ts";
 import { isLive } from "../../shared/state/tasks.ts";
@@ -8,10 +9,16 @@ import { isLive } from "../../shared/state/tasks.ts";
  */
 export function showFailure(draft: Draft, serviceId: string, failure: string | undefined): void {
   const err = failure === undefined ? "" : `${taskErrorPrefixes.reconcileFailed}${failure}`;
+  // Thousands of tasks may wait with the same text.
+  const failureTexts = new Map<string, boolean>();
   for (const task of draft.tasksOf("service", serviceId)) {
     const { status } = task;
     if (status === undefined || draft.isFull) continue;
-    const showsFailure = taskErrorReason(status.err).kind === "reconcileFailed";
+    const showsFailure = valueFor(
+      failureTexts,
+      status.err,
+      () => taskErrorReason(status.err).kind === "reconcileFailed",
+    );
     const isDue = failure === undefined ? showsFailure : status.err === "" && isLive(task);
     if (isDue) draft.put("task", { ...task, status: { ...status, err } });
   }

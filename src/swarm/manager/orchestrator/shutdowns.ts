@@ -5,7 +5,7 @@ import { hasExclusiveSlots } from "../../shared/exclusive-slots.ts";
 import { isPrevious } from "../../shared/state/blue-green.ts";
 import { stateOf } from "../../shared/state/tasks.ts";
 import { hasRevokedOverwrite, isDirty } from "./dirty.ts";
-import { earlier, type NewTask, type Plan, type ServiceView, type Step } from "./model.ts";
+import { earlier, type NewTask, nothing, type Plan, type ServiceView, type Step } from "./model.ts";
 import { mayRestart, successorMs } from "./restarts.ts";
 import { createdMs, endOfDelayMs, hasEnded, isDrained, isJob, isLost, isRunning, type Slot } from "./slots.ts";
 
@@ -40,6 +40,9 @@ function endsOf(view: ServiceView, slot: Slot, isOverdue: boolean): Plan {
       mustNotStart(view, task) ||
       (isOverdue && !isSuccessor(view, task)),
   );
+  // This is the usual case, and each plan has it for each slot.
+  if (over.length === 0 && open.length < 2) return nothing;
+
   const rest = open.filter((task) => !over.includes(task));
   const last = over.at(-1);
   // Older tasks do not count: the one that should replace them must run.

@@ -4,7 +4,8 @@ import { decodeResources, encodedResourceOf, type Resource, type ResourceKind, r
 
 /** The resources of one kind in a manager's records. */
 export function resourcesOf<T>(view: View, kind: ResourceKind<T>): readonly Resource<T>[] {
-  return decodeResources(kind, view.list("resource").map(encodedResourceOf));
+  const ofKind = view.list("resource").filter(({ spec }) => spec?.kind === kind.name);
+  return decodeResources(kind, ofKind.map(encodedResourceOf));
 }
 
 /** Undefined if it is missing, or this release cannot read it. */

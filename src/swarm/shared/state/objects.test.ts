@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { aesSeal, MemoryStore } from "../../../lib/store/mod.ts";
@@ -94,6 +95,31 @@ describe("ObjectStore", () => {
     }
     assert.equal(objects.list("node").length, count);
     assert.equal(writes, 4);
+  });
+
+  it("is loaded in several turns, and has the changes that are made meanwhile", async () => {
+    const store = new MemoryStore();
+    const writer = await open(store);
+    await writer.write((draft) => {
+      for (let id = 0; id < 4 * fullWrite.records; id++) draft.put("node", node(`n${id}`));
+    });
+
+    let isLoaded = false;
+    const loading = open(store).finally(() => {
+      isLoaded = true;
+    });
+    await setImmediate();
+    assert.equal(isLoaded, false);
+    await writer.write((draft) => {
+      draft.delete("node", "n0");
+      draft.delete("node", "n999");
+      draft.put("node", node("later"));
+    });
+
+    const loaded = await loading;
+    const idsIn = (objects: ObjectStore) => new Set(objects.list("node").map(({ id }) => id));
+    assert.deepEqual(idsIn(loaded), idsIn(writer));
+    assert.equal(loaded.index, writer.index);
   });
 
   it("is the same after a restart, also its version; secrets are not readable in the store", async () => {

@@ -3,7 +3,9 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { Hub } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
+import { valueFor } from "../../../lib/base/groups.ts";
 import type { Log } from "../../../lib/base/log.ts";
+import { Pacer } from "../../../lib/base/pacer.ts";
 import { type Change, copiesOf, keyOf, type Seal, type Store, type StoreEvent } from "../../../lib/store/mod.ts";
 import type { Cluster, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { AddressQuarantine } from "./address-quarantine.ts";
@@ -42,6 +44,7 @@ import {
   sealRecord,
   versionKey,
 } from "./object-records.ts";
+import { fullWrite, keyBytes } from "./record-sizes.ts";
 import type { Sealing } from "./swarm-keys.ts";
 
 export type { ClaimsView, Draft, ObjectChange, View } from "./draft.ts";
@@ -72,65 +75,51 @@ export class ObjectStore implements ClaimsView, Disposable {
   readonly #store: Store;
   readonly #seal: Seal;
   readonly #clock: Clock;
-  readonly #tables: Tables;
+  readonly #tables = Object.fromEntries(kindNames.map((kind) => [kind, new Map()])) as unknown as Tables;
+  /** The results of `list`, until an object of the kind changes. */
+  readonly #lists = new Map<Kind, readonly Objects[Kind][]>();
   readonly #tasks = new TaskIndex();
   readonly #claims = new ClaimIndex();
   readonly #quarantine: AddressQuarantine;
   readonly #queue: PendingWrite[] = [];
-  readonly #watching: Disposable;
+  #watching: Disposable | undefined;
   /** The records that are being written, by key. They need not be decoded when the store reports them. */
   #sent: ReadonlyMap<string, { readonly value: Uint8Array; readonly object: Objects[Kind] }> = new Map();
-  #index: bigint;
+  #index = 0n;
   #migrationNote: MigrationNote = noMigrations;
   #draining = false;
 
-  private constructor(options: StoreOptions, tables: Tables, index: bigint) {
+  private constructor(options: StoreOptions) {
     const { log } = options;
     this.changes = new Hub(log && ((error) => log.error("a listener for swarm state changes failed", { error })));
     this.#store = options.store;
     this.#seal = options.seal;
     this.#clock = options.clock;
-    this.#tables = tables;
-    this.#index = index;
-    for (const task of this.list("task")) this.#tasks.put(undefined, task);
-    for (const kind of kindNames) {
-      for (const object of this.list(kind)) this.#claims.put(kind, undefined, object);
-    }
     this.#quarantine = new AddressQuarantine(options.clock);
-    this.#watching = options.store.watch(`${prefix}/`, (events) => this.#onEvents(events));
   }
 
   /** @throws {DecodeError} if a record is damaged or encrypted with another key. */
   static async load(options: StoreOptions): Promise<ObjectStore> {
-    let isOld = false;
-    using _watching = options.store.watch(`${prefix}/`, () => {
-      isOld = true;
-    });
-    for (;;) {
-      isOld = false;
-      const entries = await options.store.list(`${prefix}/`);
-      const tables = Object.fromEntries(kindNames.map((kind) => [kind, new Map()])) as unknown as Tables;
-      let index = 0n;
-      for (const { key, value } of entries) {
-        if (key === versionKey) index = decodeIndex(value);
-        const parsed = parseObjectKey(key);
-        if (parsed !== undefined)
-          tables[parsed.kind].set(parsed.id, decodeRecord(parsed.kind, key, value, options.seal));
-      }
-      // There is no pause here, so that the new store receives every later change.
-      if (isOld) continue;
-      const objects = new ObjectStore(options, tables, index);
-      for (const { key, value } of entries) {
-        objects.#quarantine.observe(key, "put");
-        if (key === migrationNoteKey) objects.#migrationNote = decodeMigrationNote(value);
-      }
-      return objects;
+    const { store } = options;
+    const objects = new ObjectStore(options);
+    const meanwhile: (readonly StoreEvent[])[] = [];
+    using _collecting = store.watch(`${prefix}/`, (events) => meanwhile.push(events));
+
+    const pacer = new Pacer(fullWrite.bytes / 2);
+    for (const entry of await store.list(`${prefix}/`)) {
+      objects.#onEvents([{ kind: "put", entry }]);
+      await pacer.spent(entry.value.length + keyBytes);
     }
+
+    // The list may have some of these changes already. There is no pause from here on, so that none is missed.
+    for (const events of meanwhile) objects.#onEvents(events);
+    objects.#watching = store.watch(`${prefix}/`, (events) => objects.#onEvents(events));
+    return objects;
   }
 
   /** Stops following the store. */
   [Symbol.dispose](): void {
-    this.#watching[Symbol.dispose]();
+    this.#watching?.[Symbol.dispose]();
   }
 
   /** The number of the last write, which objects have as their version. */
@@ -186,8 +175,9 @@ export class ObjectStore implements ClaimsView, Disposable {
     return this.#tables[kind].get(id) as Objects[K] | undefined;
   }
 
+  /** Returns the same array until an object of the kind changes, so callers can remember what they derive from it. */
   list<K extends Kind>(kind: K): readonly Objects[K][] {
-    return [...this.#tables[kind].values()] as unknown as readonly Objects[K][];
+    return valueFor(this.#lists, kind, () => [...this.#tables[kind].values()]) as unknown as readonly Objects[K][];
   }
 
   tasksOf(owner: TaskOwner, id: string): readonly Task[] {
@@ -330,6 +320,7 @@ export class ObjectStore implements ClaimsView, Disposable {
   #apply(edit: Edit): ObjectChange {
     const table = this.#tables[edit.kind];
     const before = table.get(edit.id);
+    this.#lists.delete(edit.kind);
     if (edit.after === undefined) table.delete(edit.id);
     else table.set(edit.id, edit.after);
     if (edit.kind === "task") this.#tasks.put(before as Task | undefined, edit.after as Task | undefined);
