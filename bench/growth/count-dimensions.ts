@@ -1,5 +1,4 @@
 // The dimensions that no schema shows as a list: how many objects of each kind exist, counts, and mixtures of two.
-import { inputLimits } from "../../src/lib/base/input-limits.ts";
 import { nameOf } from "./api-fillers.ts";
 import { type Dimension, type Trial, times } from "./model.ts";
 import { create, type Kind, kinds, live, remove, untilNoContainers, untilTasksSettle, update } from "./objects.ts";
@@ -182,7 +181,7 @@ export const countDimensions: readonly Dimension[] = [
   { name: "number of running tasks", size: 30, run: (trial) => runReplicas(trial, trial.size, udpPorts(1)) },
   {
     name: "number of pending tasks",
-    size: inputLimits.replicas,
+    size: 10_000,
     run: (trial) => runReplicas(trial, trial.size, unplaceable(0)),
   },
   {

@@ -71,7 +71,8 @@ function withLabel(spec: Spec): Spec {
 /** Waits until so many of a service's tasks run, or have got as far as they can. Resolves to the first error. */
 export async function untilTasksSettle(host: ProbedHost, serviceId: string, count = 1): Promise<string | undefined> {
   const filters = encodeURIComponent(JSON.stringify({ service: [serviceId] }));
-  for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 5000)) {
+  // Each look lists all tasks, which counts towards the step.
+  for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, Math.max(500, 2 * count))) {
     await sleep(pauseMs);
     const tasks = await host.call<{ Status: { State: string; Err?: string } }[]>("GET", `/tasks?filters=${filters}`);
     const settled = tasks.filter(({ Status }) => ["running", "complete"].includes(Status.State) || Status.Err);
