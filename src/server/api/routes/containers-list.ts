@@ -44,15 +44,17 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
   // compat: `-n` and filters on the state include stopped containers.
   const wantsAll =
     call.query.flag("all") || limit > 0 || filters.get("status").length > 0 || filters.get("exited").length > 0;
-  const sandboxOf = ({ sandboxId }: ContainerRecord) =>
-    sandboxId === undefined ? undefined : modules.networks.sandbox(sandboxId);
+  const newestFirst = [...modules.containers.list()].sort((a, b) => b.createdAt.localeCompare(a.createdAt));
+  // These are read with the records, because an entry may be sent much later.
+  const sandboxIds = newestFirst.flatMap(({ sandboxId }) => sandboxId ?? []);
+  const sandboxes = new Map(sandboxIds.map((id) => [id, modules.networks.sandbox(id)]));
+  const sandboxOf = ({ sandboxId }: ContainerRecord) => sandboxes.get(sandboxId ?? "");
   const portsOf = (record: ContainerRecord) => summaryPorts(record, sandboxOf(record));
   const networkFacts = (record: ContainerRecord) => ({
     sandbox: sandboxOf(record),
     findNetwork,
     version: call.version,
   });
-  const newestFirst = [...modules.containers.list()].sort((a, b) => b.createdAt.localeCompare(a.createdAt));
   const matches = newestFirst.filter(
     (record) =>
       (wantsAll || record.state.kind === "running" || isRestarting(record.state)) &&
