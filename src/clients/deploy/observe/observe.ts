@@ -64,7 +64,7 @@ function withoutPermissions(service: Service): Service {
   return { ...service, Spec: { ...service.Spec, Labels } };
 }
 
-/** What was observed never changes, and a plan asks for each service. */
+/** An observed state never changes, and a plan asks for each service. */
 const servicesByName = new WeakMap<readonly Service[], ReadonlyMap<string, readonly Service[]>>();
 const tasksByService = new WeakMap<readonly Task[], ReadonlyMap<string | undefined, readonly Task[]>>();
 
