@@ -405,6 +405,7 @@ setup_test_peers() {
   setup_backup_servers
   unpack_packages here serf serf
   unpack_packages here prometheus prometheus
+  unpack_packages sid nginx-sid +nginx
   unpack_packages here registry docker-registry
   unpack_packages here cfssl golang-cfssl
   unpack_packages here ethtool ethtool
