@@ -1,7 +1,8 @@
 // Runs steps on both sites, and compares them after each.
 import { setTimeout } from "node:timers/promises";
 import { isRefusal, type Reply } from "./engine-api.ts";
-import { type Circumstances, containersOf, type Difference, type Rule, ruleFor } from "./explained.ts";
+import { type Circumstances, containersOf, type Difference, type Rule } from "./explained/rule.ts";
+import { ruleFor } from "./explained.ts";
 import { look, type View } from "./look.ts";
 import { readScene, type Scene } from "./scene.ts";
 import { allRun, settle } from "./settle.ts";

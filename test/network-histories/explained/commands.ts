@@ -1,0 +1,134 @@
+// Commands that only one engine refuses, or that they refuse with different statuses.
+import { sharesSubnet } from "../probes.ts";
+import { type Container, hasSandbox, rivalsForPorts } from "../scene.ts";
+import { containersOf, leadsOutByBridge, type Rule } from "./rule.ts";
+
+export const commandRules: readonly Rule[] = [
+  {
+    why: "dockerd ignores a port at an IPv4 address of the host if the container has only IPv6. We find it in use",
+    key: /^result$/,
+    ours: /Bind for (127|10)\.\S+ failed/,
+    theirs: /^accepted/,
+    when: (difference, { steps, theirs }) =>
+      containersOf(difference, steps).some((name) => !leadsOutByBridge(theirs, name, 4)),
+    remedy: "remove the container",
+  },
+  {
+    why: "dockerd refuses a bridge and an overlay with the same subnet on one host. We refuse only a container on both",
+    key: /^result$/,
+    ours: /^accepted/,
+    theirs: /Pool overlaps with other one/,
+    when: (_, { ours }) => ours.scene.networks.some((one) => one.Driver === "overlay" && sharesSubnet(ours.scene, one)),
+    remedy: "end the history",
+  },
+  {
+    why: "dockerd needs a container's first overlay for each further network, also if it has left it or is yet to join it",
+    key: /^result$/,
+    ours: /^accepted/,
+    theirs: /could not find a network matching network mode/,
+    when: (difference, { steps, ours }) => {
+      const mode = /network mode (\w+)/.exec(difference.theirs ?? "")?.[1] ?? "";
+      const names = containersOf(difference, steps);
+      const isOverlay = ours.scene.networks.some(({ Name, Scope }) => Name === mode && Scope === "swarm");
+      const isAffected = ({ networks }: Container) => !networks.has(mode) || (isOverlay && networks.size > 1);
+      return ours.scene.containers.some((one) => names.includes(one.name) && isAffected(one));
+    },
+    remedy: "remove the container",
+  },
+  {
+    why: "dockerd cannot attach a plain container to an overlay while its node is drained",
+    key: /^result$/,
+    step: /host2: /,
+    ours: /^accepted/,
+    theirs: /attaching to network failed.*context deadline exceeded/,
+    when: (_, { theirs }) => theirs.scene.nodes.some(({ Spec }) => Spec.Availability === "drain"),
+    remedy: "end the history",
+  },
+  {
+    why: "dockerd leaves half an endpoint if a linked container is not on the default bridge. We connect, and the link waits",
+    key: /^result$/,
+    step: /network connect/,
+    ours: /^accepted/,
+    theirs: /Cannot link to/,
+    remedy: "end the history",
+  },
+  {
+    why: "we refuse an invalid request with a status from 400 to 409",
+    key: /^status$/,
+    ours: /^40\d/,
+    theirs: /^500/,
+  },
+  {
+    why: "dockerd stores an unknown network for a stopped container, which then fails to start. We refuse it",
+    key: /^result$/,
+    step: /network connect/,
+    ours: /^404 network \w+ not found/,
+    theirs: /^accepted/,
+    remedy: "remove the container",
+  },
+  {
+    why: "dockerd's worker also stores an overlay unchecked, even for a stopped container on `none`. We refuse it",
+    key: /^result$/,
+    step: /host2: network connect/,
+    ours: /^400 .* private \(none\) mode/,
+    theirs: /^accepted/,
+    when: (difference, { steps, theirs: { scene } }) =>
+      scene.containers.some(
+        ({ name, State, networks }) =>
+          containersOf(difference, steps).includes(name) && State.Pid === 0 && networks.has("none"),
+      ),
+    remedy: "remove the container",
+  },
+  {
+    why: "dockerd keeps the attachment of a connect or start that has failed, and then cannot remove the overlay",
+    key: /^result$/,
+    step: /network rm/,
+    ours: /^accepted/,
+    theirs: /is in use by task/,
+    when: (_, { steps, theirs }) => {
+      const network = steps.at(-1)?.line.split(" ").at(-1) ?? "";
+      return !theirs.scene.containers.some((one) => one.State.Pid > 0 && one.networks.has(network));
+    },
+    remedy: "end the history",
+  },
+  {
+    why: "both refuse, but dockerd does not find an overlay that exists, because its host has not set it up",
+    key: /^status$/,
+    theirs: /^404 .*network \w+ not found/,
+    when: ({ theirs = "" }, { theirs: { scene } }) =>
+      scene.networks.some(({ Name, Scope }) => Scope === "swarm" && theirs.includes(`network ${Name} not found`)),
+  },
+  {
+    why: "dockerd cannot move a container's ports once the container that it links to has left the default bridge",
+    key: /^result$/,
+    step: /network (dis)?connect/,
+    ours: /^accepted/,
+    theirs: /external connectivity .* invalid endpoint id/,
+    when: (difference, { steps, theirs }) =>
+      theirs.scene.containers.some(
+        ({ name, HostConfig }) => containersOf(difference, steps).includes(name) && Boolean(HostConfig.Links?.length),
+      ),
+    remedy: "end the history",
+  },
+  {
+    why: "we refuse a disconnect after which a container's port is another's. dockerd leaves it without any ports",
+    key: /^result$/,
+    step: /network disconnect/,
+    ours: /port is already allocated/,
+    theirs: /^accepted/,
+    when: (difference, { steps, theirs }) =>
+      containersOf(difference, steps).some(
+        (name) => theirs.facts.get(`ports ${name}`) === "" && rivalsForPorts(theirs.scene, name).some(hasSandbox),
+      ),
+    remedy: "remove the container",
+  },
+  {
+    why: "dockerd cannot start a container that has a link to one that was removed. We start it without the link",
+    key: /^result$/,
+    ours: /^accepted/,
+    theirs: /Cannot link to a non running container/,
+    when: ({ theirs = "" }, { theirs: { scene } }) =>
+      !scene.containers.some(({ name, State }) => State.Pid === 0 && theirs.includes(`: /${name} AS `)),
+    remedy: "remove the container",
+  },
+];

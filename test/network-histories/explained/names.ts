@@ -1,0 +1,90 @@
+// Differences in DNS, and in the files that have names.
+import type { View } from "../look.ts";
+import { holdersOn, type Lookup, networkWithAnswer } from "../name-holders.ts";
+import type { Container } from "../scene.ts";
+import { callerOf, containersOf, type Difference, onlyIn, type Rule } from "./rule.ts";
+
+export const nameRules: readonly Rule[] = [
+  {
+    why: "dockerd only asks the first network that has a name, even if it has no address of that family there",
+    key: /^name /,
+    theirs: /^NOERROR$/,
+    when: (difference, { theirs }) =>
+      isHiddenByOtherFamily(difference, theirs) && isAnswerOfANetwork(difference, theirs),
+  },
+  {
+    why: "a task that is only on ingress has its host name in the hosts file",
+    key: /^hosts s\d/,
+    when: ({ ours, theirs }) =>
+      onlyIn(theirs, ours).length === 0 && onlyIn(ours, theirs).every((line) => line.includes("@ingress")),
+  },
+  {
+    why: "a link's line in the hosts file follows the linked container. dockerd leaves old lines, also twice",
+    key: /^hosts /,
+    when: ({ key, ours, theirs }, { ours: { scene } }) => {
+      const isLink = (line: string) => line.includes(" linked ");
+      const leadsToNamed = (line: string) => line.endsWith(` ${line.split("@")[0]}`);
+      const isCurrent = (line: string) => isLink(line) && leadsToNamed(line);
+      const isOnBridge = scene.containers.some((one) => one.name === callerOf({ key }) && one.networks.has("bridge"));
+      const isOld = (line: string) => isLink(line) && !(isOnBridge && isCurrent(line) && line.includes("@bridge"));
+      return onlyIn(theirs, ours).every(isOld) && onlyIn(ours, theirs).every(isCurrent);
+    },
+  },
+  {
+    why: "a container that has left its last network with names gets the resolv.conf of one that never had any",
+    key: /^resolv.conf /,
+    ours: /^nameserver 10\./,
+    theirs: /127\.0\.0\.11/,
+    when: ({ key }, { ours }) => /^(bridge|none)?$/.test(ours.facts.get(`networks ${callerOf({ key })}`) ?? ""),
+  },
+  {
+    why: "dockerd loses the names on a host's local networks when the host leaves a swarm",
+    key: /^(name|reverse) c\d/,
+    step: /swarm leave/,
+    theirs: /^(NXDOMAIN|SERVFAIL)$/,
+    when: (difference, { theirs }) =>
+      callerIn(theirs, difference)?.host === 2 && (isAnswerOfANetwork(difference, theirs) || isOwnersName(difference)),
+    remedy: "remove the container",
+  },
+  {
+    why: "after a rename, dockerd lists DNS names for networks that have none",
+    key: /^dns-names c\d@(bridge|none)$/,
+    ours: /^$/,
+    when: (difference, { steps }) => {
+      const renaming = new RegExp(`rename \\w+ ${containersOf(difference, steps)[0]}$`);
+      return steps.some(({ line }) => renaming.test(line));
+    },
+  },
+];
+
+function callerIn({ scene }: View, difference: Difference): Container | undefined {
+  return scene.containers.find(({ name }) => name === callerOf(difference));
+}
+
+function lookupOf(difference: Difference, view: View): Lookup | undefined {
+  const [kind, , , name = "", type] = difference.key.split(" ");
+  const caller = callerIn(view, difference);
+  return kind === "name" && caller !== undefined ? { caller, name, family: type === "A" ? 4 : 6 } : undefined;
+}
+
+/** Whether our answer is exactly what one of the caller's networks has for the name, by dockerd's `inspect`. */
+function isAnswerOfANetwork(difference: Difference, theirs: View): boolean {
+  const lookup = lookupOf(difference, theirs);
+  return lookup !== undefined && networkWithAnswer(theirs.scene, lookup, difference.ours) !== undefined;
+}
+
+/** Whether dockerd's answer in the other family is from a network that has the name only in that family. */
+function isHiddenByOtherFamily(difference: Difference, theirs: View): boolean {
+  const lookup = lookupOf(difference, theirs);
+  if (lookup === undefined) return false;
+  const [type, family] = lookup.family === 4 ? (["AAAA", 6] as const) : (["A", 4] as const);
+  const answer = theirs.facts.get(difference.key.replace(/A+$/, type));
+  const network = networkWithAnswer(theirs.scene, { ...lookup, family }, answer);
+  return network !== undefined && holdersOn(theirs.scene, network, lookup).size === 0;
+}
+
+/** Whether our reverse answer for `c1@n2` is `c1.n2`. */
+function isOwnersName({ key, ours }: Difference): boolean {
+  const [, owner, network] = /^reverse \w+ asks (c\d)@(\w+)/.exec(key) ?? [];
+  return owner !== undefined && ours === `${owner}.${network}`;
+}
