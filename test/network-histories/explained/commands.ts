@@ -1,7 +1,7 @@
 // Commands that only one engine refuses, or that they refuse with different statuses.
 import { sharesSubnet } from "../probes.ts";
-import { type Container, hasSandbox, rivalsForPorts } from "../scene.ts";
-import { containersOf, leadsOutByBridge, type Rule } from "./rule.ts";
+import { type Container, hasSandbox, rivalsForPorts, type Scene } from "../scene.ts";
+import { containersOf, driverOfDefaultRoute, leadsOutByBridge, type Rule } from "./rule.ts";
 
 export const commandRules: readonly Rule[] = [
   {
@@ -19,6 +19,47 @@ export const commandRules: readonly Rule[] = [
     ours: /^accepted/,
     theirs: /Pool overlaps with other one/,
     when: (_, { ours }) => ours.scene.networks.some((one) => one.Driver === "overlay" && sharesSubnet(ours.scene, one)),
+    remedy: "end the history",
+  },
+  {
+    why: "dockerd's attachment to such an overlay can also time out, and only its log has the reason",
+    key: /^result$/,
+    ours: /^accepted/,
+    theirs: /attaching to network failed.*context deadline exceeded/,
+    when: (difference, { steps, ours: { scene } }) =>
+      scene.containers
+        .filter(({ name }) => containersOf(difference, steps).includes(name))
+        .some((container) => isOnOverlayBesideItsSubnet(scene, container)),
+    remedy: "end the history",
+  },
+  {
+    why: "dockerd takes an overlay off a host when its last task has gone, even while a container is joining it",
+    key: /^result$/,
+    ours: /^accepted/,
+    theirs: /^404 .*network \w{25} not found/,
+    when: ({ theirs = "" }, { theirs: { scene } }) => scene.networks.some(({ Id }) => theirs.includes(Id)),
+    remedy: "end the history",
+  },
+  {
+    why: "at a start, dockerd binds ports for each network in turn, also if a macvlan then takes the route and none is needed",
+    key: /^result$/,
+    step: /: (run|start|restart) /,
+    ours: /^accepted/,
+    theirs: /port is already allocated/,
+    when: (difference, { steps, ours }) =>
+      containersOf(difference, steps).some(
+        (name) =>
+          driverOfDefaultRoute(ours, name, 4) === "macvlan" && rivalsForPorts(ours.scene, name).some(hasSandbox),
+      ),
+    remedy: "remove the container",
+  },
+  {
+    why: "dockerd takes a network's name for the beginning of another's id, if its host does not have the named one",
+    key: /^(result|status)$/,
+    when: (_, { steps, theirs: { scene } }) => {
+      const names = steps.at(-1)?.line.match(/\bn\d\b/g) ?? [];
+      return scene.networks.some(({ Id }) => names.some((name) => Id.startsWith(name)));
+    },
     remedy: "end the history",
   },
   {
@@ -132,3 +173,8 @@ export const commandRules: readonly Rule[] = [
     remedy: "remove the container",
   },
 ];
+
+function isOnOverlayBesideItsSubnet(scene: Scene, { host, networks }: Container): boolean {
+  const ofHost = { ...scene, networks: scene.networks.filter((one) => one.host === host) };
+  return ofHost.networks.some((one) => one.Driver === "overlay" && networks.has(one.Name) && sharesSubnet(ofHost, one));
+}

@@ -49,7 +49,11 @@ export function bridgeOption({ scene }: View, network: string, option: string): 
   return getOwn(options, `com.docker.network.bridge.${option}`);
 }
 
-export function leadsOutByBridge({ facts, scene }: View, container: string, family: 4 | 6): boolean {
+export function driverOfDefaultRoute({ facts, scene }: View, container: string, family: 4 | 6): string | undefined {
   const network = defaultNetworkOf(facts.get(`routes ${container} IPv${family}`));
-  return scene.networks.some(({ Name, Driver }) => Name === network && Driver === "bridge");
+  return scene.networks.find(({ Name }) => Name === network)?.Driver;
+}
+
+export function leadsOutByBridge(view: View, container: string, family: 4 | 6): boolean {
+  return driverOfDefaultRoute(view, container, family) === "bridge";
 }
