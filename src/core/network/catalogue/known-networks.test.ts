@@ -39,6 +39,19 @@ test("a container stays on its host's network when the swarm gets one of the sam
   assert.throws(() => known.find("proxy"), { message: "network proxy is ambiguous (2 matches found on name)" });
 });
 
+test("on a worker, an overlay's name does not mean the networks whose ids begin with it", () => {
+  const overlay: Network = { ...testNetwork("db"), id: "zdb", scope: "swarm" };
+  const swarm = { role: "worker", list: () => [], attachable: () => [overlay] } as unknown as SwarmNetworks;
+  for (const ids of [["db01"], ["db01", "db02"]]) {
+    const local = ids.map((id) => ({ ...testNetwork(`own-${id}`), id }));
+    const catalogue = { networks: () => local, named: () => [], network: () => undefined } as unknown as Catalogue;
+    const known = new KnownNetworks(catalogue, () => swarm);
+    assert.equal(known.find("db"), overlay);
+    assert.equal(known.tryFindFor("db"), undefined, "the manager attaches the container");
+    assert.equal(known.find("db01"), local[0]);
+  }
+});
+
 test("a swarm's network is found by its id without a list of all", () => {
   const overlay: Network = { ...testNetwork("cloth"), id: "zcloth", scope: "swarm" };
   const catalogue = { network: () => undefined } as unknown as Catalogue;

@@ -54,7 +54,10 @@ export class KnownNetworks {
     const byId = this.#catalogue.network(term) ?? this.#inCluster(term);
     if (byId !== undefined) return byId;
     const named = this.named(term);
-    return tryFindNetwork(named.length > 0 ? named : this.all(), term);
+    if (named.length > 0) return tryFindNetwork(named, term);
+    // The name of an overlay that a worker does not have yet, such as `db`, may be the beginning of another's id.
+    const isOverlaysName = this.attachableElsewhere().some(({ spec }) => spec.name === term);
+    return isOverlaysName ? undefined : tryFindNetwork(this.all(), term);
   }
 
   /**

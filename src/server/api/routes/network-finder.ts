@@ -1,11 +1,16 @@
 import type { Network } from "../../../core/network/mod.ts";
 import type { ApiModules } from "../modules.ts";
 
-/** Finds networks by name, then id, then id prefix. The networks are listed only once, for responses that name many. */
+/**
+ * Finds networks by id, then name, then id prefix. The networks are listed only once, for responses that name many.
+ * The name of an overlay that this worker does not have yet is no prefix.
+ */
 export async function networkFinder(modules: ApiModules): Promise<(term: string) => Network | undefined> {
   const networks = await modules.networks.list();
-  return (term) =>
-    networks.find((network) => network.id === term) ??
-    networks.find((network) => network.spec.name === term) ??
-    networks.find((network) => term !== "" && network.id.startsWith(term));
+  const namesElsewhere = new Set(modules.networks.attachableElsewhere().map(({ spec }) => spec.name));
+  return (term) => {
+    const exact = networks.find(({ id }) => id === term) ?? networks.find(({ spec }) => spec.name === term);
+    if (exact !== undefined || term === "" || namesElsewhere.has(term)) return exact;
+    return networks.find(({ id }) => id.startsWith(term));
+  };
 }
