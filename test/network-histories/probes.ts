@@ -62,7 +62,8 @@ function targetsOf(scene: Scene, from: Container): readonly Target[] {
     [...owner.networks].flatMap(([name, { IPAddress, GlobalIPv6Address }]) => {
       const network = networkOf(scene, name, owner.host);
       if (network === undefined || name === "ingress") return [];
-      if (network.Scope === "local" && owner.host !== from.host) return [];
+      // The engines place tasks differently, and one without networks is on its node's default bridge.
+      if (network.Scope === "local" && (owner.host !== from.host || owner.isTask || from.isTask)) return [];
       if (!from.networks.has(name) && sharesSubnet(scene, network)) return [];
       const all = [
         { symbol: `${owner.name}@${name}`, address: IPAddress, owner, network },
