@@ -3,6 +3,7 @@ import { type HostNumber, hostNumbers } from "./layout.ts";
 import type { Site } from "./site.ts";
 
 export interface EndpointJson {
+  readonly NetworkID: string;
   readonly IPAddress: string;
   readonly GlobalIPv6Address: string;
   readonly Gateway: string;

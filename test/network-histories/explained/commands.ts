@@ -1,6 +1,6 @@
 // Commands that only one engine refuses, or that they refuse with different statuses.
 import { sharesSubnet } from "../probes.ts";
-import { type Container, hasSandbox, rivalsForPorts, type Scene } from "../scene.ts";
+import { type Container, hasSandbox, networkOf, rivalsForPorts, type Scene } from "../scene.ts";
 import { containersOf, driverOfDefaultRoute, leadsOutByBridge, type Rule } from "./rule.ts";
 
 export const commandRules: readonly Rule[] = [
@@ -138,6 +138,26 @@ export const commandRules: readonly Rule[] = [
     theirs: /^404 .*network \w+ not found/,
     when: ({ theirs = "" }, { theirs: { scene } }) =>
       scene.networks.some(({ Name, Scope }) => Scope === "swarm" && theirs.includes(`network ${Name} not found`)),
+  },
+  {
+    why: "both refuse a start without the first network. dockerd's status depends on which network it tries first",
+    key: /^status$/,
+    theirs: /^404 .*could not find a network matching network mode/,
+    when: ({ ours = "", theirs = "" }) => ours.endsWith(`network ${/network mode (\w+)/.exec(theirs)?.[1]} not found`),
+  },
+  {
+    why: "dockerd cannot start a container whose network was removed and created again. We find it by its name",
+    key: /^result$/,
+    step: /: (start|restart) /,
+    ours: /^accepted/,
+    when: ({ theirs = "" }, { theirs: { scene } }) =>
+      scene.containers.some(({ host, networks }) =>
+        networks.entries().some(([name, { NetworkID }]) => {
+          const present = networkOf(scene, name, host);
+          return theirs.endsWith(`network ${NetworkID} not found`) && present !== undefined && present.Id !== NetworkID;
+        }),
+      ),
+    remedy: "remove the container",
   },
   {
     why: "dockerd cannot move a container's ports once the container that it links to has left the default bridge",
