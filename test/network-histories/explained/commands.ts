@@ -1,7 +1,15 @@
 // Commands that only one engine refuses, or that they refuse with different statuses.
+import type { View } from "../look.ts";
 import { sharesSubnet } from "../probes.ts";
 import { type Container, hasSandbox, networkOf, rivalsForPorts, type Scene } from "../scene.ts";
-import { containersOf, driverOfDefaultRoute, leadsOutByBridge, type Rule } from "./rule.ts";
+import {
+  bridgeOption,
+  containersOf,
+  defaultNetworkOf,
+  driverOfDefaultRoute,
+  leadsOutByBridge,
+  type Rule,
+} from "./rule.ts";
 
 export const commandRules: readonly Rule[] = [
   {
@@ -41,15 +49,15 @@ export const commandRules: readonly Rule[] = [
     remedy: "end the history",
   },
   {
-    why: "at a start, dockerd binds ports for each network in turn, also if a macvlan then takes the route and none is needed",
+    why: "at a start, dockerd binds ports for each network in turn, also those that the last one does not need",
     key: /^result$/,
     step: /: (run|start|restart) /,
     ours: /^accepted/,
     theirs: /port is already allocated/,
     when: (difference, { steps, ours }) =>
-      containersOf(difference, steps).some(
-        (name) =>
-          driverOfDefaultRoute(ours, name, 4) === "macvlan" && rivalsForPorts(ours.scene, name).some(hasSandbox),
+      ours.scene.containers.some(
+        ({ name, networks }) =>
+          containersOf(difference, steps).includes(name) && networks.size > 1 && needsFewerPorts(ours, name),
       ),
     remedy: "remove the container",
   },
@@ -197,4 +205,16 @@ export const commandRules: readonly Rule[] = [
 function isOnOverlayBesideItsSubnet(scene: Scene, { host, networks }: Container): boolean {
   const ofHost = { ...scene, networks: scene.networks.filter((one) => one.host === host) };
   return ofHost.networks.some((one) => one.Driver === "overlay" && networks.has(one.Name) && sharesSubnet(ofHost, one));
+}
+
+/** Whether a default route is on a macvlan, or on a bridge that is routed or keeps its ports on loopback. */
+function needsFewerPorts(view: View, container: string): boolean {
+  return ([4, 6] as const).some((family) => {
+    const network = defaultNetworkOf(view.facts.get(`routes ${container} IPv${family}`));
+    return (
+      driverOfDefaultRoute(view, container, family) === "macvlan" ||
+      bridgeOption(view, network, `gateway_mode_ipv${family}`) === "routed" ||
+      bridgeOption(view, network, "host_binding_ipv4") === "127.0.0.1"
+    );
+  });
 }
