@@ -1,6 +1,7 @@
 // Waits for a site's swarm, and empties a site between histories.
 import { setTimeout } from "node:timers/promises";
-import { eventually } from "../support/lab.ts";
+import { command, eventually, succeeds } from "../support/lab.ts";
+import { type HostNumber, hostNumbers, hostPorts } from "./layout.ts";
 import { isNodesOwn, readScene, type Service, workerOf } from "./scene.ts";
 import type { Site } from "./site.ts";
 import { removal } from "./steps/containers.ts";
@@ -52,7 +53,15 @@ export async function clear(site: Site, patience: { readonly timeoutMs?: number 
     for (const { Id, host } of ownNetworks(scene)) await site.api(host).send("DELETE", `/networks/${Id}`);
     const members = scene.networks.flatMap(({ Containers }) => Object.keys(Containers ?? {}));
     const left = [scene.services, scene.containers, ownNetworks(scene), members.filter((id) => !isNodesOwn(id))];
-    return left.every((list) => list.length === 0);
+    return left.every((list) => list.length === 0) && !(await holdsHostPorts(site));
   };
   await eventually(`${site.engine}'s site is empty`, removeAll, patience);
+}
+
+/** dockerd can keep a port of a start that has failed. It then leads to the next container with that address. */
+async function holdsHostPorts(site: Site): Promise<boolean> {
+  const filter = hostPorts.map((port) => `sport = :${port}`).join(" or ");
+  const listOn = (host: HostNumber) =>
+    succeeds("list the open ports", () => command(["ss", "-N", site.namespace(host), "-Hlntu", filter]));
+  return (await Promise.all(hostNumbers.map(listOn))).some((list) => list !== "");
 }

@@ -59,7 +59,7 @@ export const commandRules: readonly Rule[] = [
         ({ name, networks }) =>
           containersOf(difference, steps).includes(name) && networks.size > 1 && needsFewerPorts(ours, name),
       ),
-    remedy: "remove the container",
+    remedy: "end the history",
   },
   {
     why: "dockerd takes a network's name for the beginning of another's id, if its host does not have the named one",
