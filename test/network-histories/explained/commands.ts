@@ -30,14 +30,12 @@ export const commandRules: readonly Rule[] = [
     remedy: "end the history",
   },
   {
-    why: "dockerd's attachment to such an overlay can also time out, and only its log has the reason",
+    why: "dockerd's attachment to an overlay times out on a drained node, beside such a bridge, and while its gossip stalls",
     key: /^result$/,
     ours: /^accepted/,
     theirs: /attaching to network failed.*context deadline exceeded/,
-    when: (difference, { steps, ours: { scene } }) =>
-      scene.containers
-        .filter(({ name }) => containersOf(difference, steps).includes(name))
-        .some((container) => isOnOverlayBesideItsSubnet(scene, container)),
+    // It also does for an address that is in use, which we must refuse.
+    when: (_, { ours }) => !hasAnAddressTwice(ours.scene),
     remedy: "end the history",
   },
   {
@@ -83,15 +81,6 @@ export const commandRules: readonly Rule[] = [
       return ours.scene.containers.some((one) => names.includes(one.name) && isAffected(one));
     },
     remedy: "remove the container",
-  },
-  {
-    why: "dockerd cannot attach a plain container to an overlay while its node is drained",
-    key: /^result$/,
-    step: /host2: /,
-    ours: /^accepted/,
-    theirs: /attaching to network failed.*context deadline exceeded/,
-    when: (_, { theirs }) => theirs.scene.nodes.some(({ Spec }) => Spec.Availability === "drain"),
-    remedy: "end the history",
   },
   {
     why: "dockerd leaves half an endpoint if a linked container is not on the default bridge. We connect, and the link waits",
@@ -202,9 +191,11 @@ export const commandRules: readonly Rule[] = [
   },
 ];
 
-function isOnOverlayBesideItsSubnet(scene: Scene, { host, networks }: Container): boolean {
-  const ofHost = { ...scene, networks: scene.networks.filter((one) => one.host === host) };
-  return ofHost.networks.some((one) => one.Driver === "overlay" && networks.has(one.Name) && sharesSubnet(ofHost, one));
+function hasAnAddressTwice({ networks }: Scene): boolean {
+  const addresses = networks
+    .filter(({ Driver }) => Driver === "overlay")
+    .flatMap(({ Name, Containers }) => Object.values(Containers ?? {}).map((one) => `${one.IPv4Address} on ${Name}`));
+  return new Set(addresses).size < addresses.length;
 }
 
 /** Whether a default route is on a macvlan, or on a bridge that is routed or keeps its ports on loopback. */
