@@ -5,8 +5,9 @@ import { endpointRules } from "./explained/endpoints.ts";
 import { nameRules } from "./explained/names.ts";
 import { portRules } from "./explained/ports.ts";
 import type { Circumstances, Difference, Rule } from "./explained/rule.ts";
+import { statusRules } from "./explained/statuses.ts";
 
-const rules: readonly Rule[] = [...commandRules, ...endpointRules, ...nameRules, ...portRules];
+const rules: readonly Rule[] = [...commandRules, ...endpointRules, ...nameRules, ...portRules, ...statusRules];
 
 export function ruleFor(difference: Difference, circumstances: Circumstances): Rule | undefined {
   const matches = (pattern: RegExp | undefined, text = "absent") => pattern?.test(text) ?? true;

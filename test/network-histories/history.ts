@@ -4,6 +4,7 @@ import { isRefusal, type Reply } from "./engine-api.ts";
 import { type Circumstances, containersOf, type Difference, type Rule } from "./explained/rule.ts";
 import { ruleFor } from "./explained.ts";
 import { look, type View } from "./look.ts";
+import { brokenPromises } from "./promises.ts";
 import { readScene, type Scene } from "./scene.ts";
 import { allRun, settle } from "./settle.ts";
 import type { Site } from "./site.ts";
@@ -98,6 +99,10 @@ async function compare(sites: Sites, { steps, results }: { steps: readonly Step[
 
     pending = judged.filter(({ rule }) => rule === undefined).map(({ difference }) => difference);
     if (pending.some((one) => results.includes(one))) return finish(pending);
+    if (judged.some(({ rule }) => rule?.remedy !== undefined)) {
+      const broken = await awaitPromises(sites.ours, views.ours);
+      if (broken.length > 0) return finish(broken);
+    }
     if ([...rules].some(({ remedy }) => remedy === "end the history")) return finish([]);
 
     const spoilt = judged.filter(({ rule }) => rule?.remedy === "remove the container");
@@ -111,6 +116,15 @@ async function compare(sites: Sites, { steps, results }: { steps: readonly Step[
       pending = undefined;
     } else if (pending.length === 0 || passedMs > patienceMs) return finish(pending);
   }
+}
+
+/** Checks weftd's site by itself, before a remedy removes what dockerd does not have. */
+async function awaitPromises(site: Site, first: View): Promise<readonly Difference[]> {
+  let view = first;
+  for (let waitMs = firstWaitMs; waitMs < patienceMs / 2 && brokenPromises(view).length > 0; waitMs *= 2) {
+    [view] = await Promise.all([look(site, { waitMs }), setTimeout(waitMs)]);
+  }
+  return brokenPromises(view).map((key) => ({ key, ours: view.facts.get(key), theirs: "not asked" }));
 }
 
 interface Round {

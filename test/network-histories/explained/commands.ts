@@ -1,4 +1,4 @@
-// Commands that only one engine refuses, or that they refuse with different statuses.
+// Commands that only one engine refuses.
 import type { View } from "../look.ts";
 import { sharesSubnet } from "../probes.ts";
 import { type Container, hasSandbox, networkOf, rivalsForPorts, type Scene } from "../scene.ts";
@@ -62,9 +62,10 @@ export const commandRules: readonly Rule[] = [
   {
     why: "dockerd takes a network's name for the beginning of another's id, if its host does not have the named one",
     key: /^(result|status)$/,
-    when: (_, { steps, theirs: { scene } }) => {
+    when: ({ theirs = "" }, { steps, theirs: { scene } }) => {
       const names = steps.at(-1)?.line.match(/\bn\d\b/g) ?? [];
-      return scene.networks.some(({ Id }) => names.some((name) => Id.startsWith(name)));
+      const mistaken = scene.networks.find(({ Id }) => names.some((name) => Id.startsWith(name)));
+      return mistaken !== undefined && theirs.includes(`network ${mistaken.Name}`);
     },
     remedy: "end the history",
   },
@@ -89,12 +90,6 @@ export const commandRules: readonly Rule[] = [
     ours: /^accepted/,
     theirs: /Cannot link to/,
     remedy: "end the history",
-  },
-  {
-    why: "we refuse an invalid request with a status from 400 to 409",
-    key: /^status$/,
-    ours: /^40\d/,
-    theirs: /^500/,
   },
   {
     why: "dockerd stores an unknown network for a stopped container, which then fails to start. We refuse it",
@@ -128,19 +123,6 @@ export const commandRules: readonly Rule[] = [
       return !theirs.scene.containers.some((one) => one.State.Pid > 0 && one.networks.has(network));
     },
     remedy: "end the history",
-  },
-  {
-    why: "both refuse, but dockerd does not find an overlay that exists, because its host has not set it up",
-    key: /^status$/,
-    theirs: /^404 .*network \w+ not found/,
-    when: ({ theirs = "" }, { theirs: { scene } }) =>
-      scene.networks.some(({ Name, Scope }) => Scope === "swarm" && theirs.includes(`network ${Name} not found`)),
-  },
-  {
-    why: "both refuse a start without the first network. dockerd's status depends on which network it tries first",
-    key: /^status$/,
-    theirs: /^404 .*could not find a network matching network mode/,
-    when: ({ ours = "", theirs = "" }) => ours.endsWith(`network ${/network mode (\w+)/.exec(theirs)?.[1]} not found`),
   },
   {
     why: "dockerd cannot start a container whose network was removed and created again. We find it by its name",

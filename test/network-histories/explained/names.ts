@@ -1,7 +1,7 @@
 // Differences in DNS, and in the files that have names.
 import type { View } from "../look.ts";
 import { holdersOn, type Lookup, networkWithAnswer } from "../name-holders.ts";
-import type { Container } from "../scene.ts";
+import { type Container, hasSandbox, type Scene } from "../scene.ts";
 import { callerOf, containersOf, type Difference, onlyIn, type Rule } from "./rule.ts";
 
 export const nameRules: readonly Rule[] = [
@@ -27,7 +27,8 @@ export const nameRules: readonly Rule[] = [
       const isCurrent = (line: string) => isLink(line) && leadsToNamed(line);
       const isOnBridge = scene.containers.some((one) => one.name === callerOf({ key }) && one.networks.has("bridge"));
       const isOld = (line: string) => isLink(line) && !(isOnBridge && isCurrent(line) && line.includes("@bridge"));
-      return onlyIn(theirs, ours).every(isOld) && onlyIn(ours, theirs).every(isCurrent);
+      const isMissing = isOnBridge && hasLinkOnBridge(scene, callerOf({ key })) && !onlyIn(ours).some(isCurrent);
+      return !isMissing && onlyIn(theirs, ours).every(isOld) && onlyIn(ours, theirs).every(isCurrent);
     },
   },
   {
@@ -56,6 +57,15 @@ export const nameRules: readonly Rule[] = [
     },
   },
 ];
+
+/** Whether the container links to one that runs on its host's default bridge. */
+function hasLinkOnBridge({ containers }: Scene, name: string): boolean {
+  const caller = containers.find((one) => one.name === name);
+  const isLinked = (one: Container) => caller?.HostConfig.Links?.some((link) => link.startsWith(`/${one.name}:`));
+  return containers.some(
+    (one) => one.host === caller?.host && isLinked(one) && hasSandbox(one) && one.networks.has("bridge"),
+  );
+}
 
 function callerIn({ scene }: View, difference: Difference): Container | undefined {
   return scene.containers.find(({ name }) => name === callerOf(difference));

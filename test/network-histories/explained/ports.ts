@@ -1,4 +1,5 @@
 // Differences in published ports.
+import { noAnswer } from "../facts.ts";
 import { serverPort } from "../layout.ts";
 import {
   bridgeOption,
@@ -50,7 +51,9 @@ export const portRules: readonly Rule[] = [
       const [, family, port = "", protocol] = /\/(\d) port (\S+) (\w+)/.exec(key) ?? [];
       const owner = /^any-of-(\w+)/.exec(port)?.[1] ?? ours?.split(" sees ")[0];
       const extra = onlyIn(views.ours.facts.get(`ports ${owner}`), views.theirs.facts.get(`ports ${owner}`));
-      return extra.some((binding) => String(familyOf(binding)) === family && binding.endsWith(`/${protocol}`));
+      const isProbed = (binding: string) => String(familyOf(binding)) === family && binding.endsWith(`/${protocol}`);
+      // The port need not be open at the probed address. `dead-ports` has the probes that must be answered.
+      return extra.some(isProbed) && (ours === noAnswer || ours?.startsWith(`${owner} sees`) === true);
     },
   },
   {

@@ -7,7 +7,7 @@ import { must } from "../../../network-histories/engine-api.ts";
 import { noAnswer } from "../../../network-histories/facts.ts";
 import { hostAddresses } from "../../../network-histories/layout.ts";
 import { look, type View } from "../../../network-histories/look.ts";
-import { probesOf } from "../../../network-histories/probes.ts";
+import { brokenPromises } from "../../../network-histories/promises.ts";
 import { readScene } from "../../../network-histories/scene.ts";
 import { clear, isSettled } from "../../../network-histories/settle.ts";
 import { type Site, withWeftSite } from "../../../network-histories/site.ts";
@@ -30,10 +30,8 @@ async function lookUntil(site: Site, problemsOf: (view: View) => readonly string
   }
 }
 
-function brokenPromises({ scene, facts }: View): readonly string[] {
-  const dead = facts.keys().filter((key) => key.startsWith("dead-ports") && facts.get(key) !== "");
-  const failed = probesOf(scene).filter(({ key, promised }) => promised !== undefined && facts.get(key) !== promised);
-  return [...dead, ...failed.map(({ key }) => key)].map((key) => `${key}: ${facts.get(key)}`);
+function promiseProblems(view: View): readonly string[] {
+  return brokenPromises(view).map((key) => `${key}: ${view.facts.get(key)}`);
 }
 
 function resolverProblems({ facts }: View, name: string): readonly string[] {
@@ -54,13 +52,13 @@ test("the way to a state does not matter", { timeout: 900_000 }, async (t) => {
         const step = nextStep(view.scene, dice, [...networkKinds, ...containerKinds]);
         t.diagnostic(step.line);
         await step.run(site);
-        view = await lookUntil(site, brokenPromises);
+        view = await lookUntil(site, promiseProblems);
       }
       for (const container of view.scene.containers.filter(({ State }) => State.Status === "running")) {
         (await act(container, "restart").run(site)).forEach(must);
       }
       await lookUntil(site, (after) => [
-        ...brokenPromises(after),
+        ...promiseProblems(after),
         ...view.facts
           .keys()
           .filter((key) => steadyFacts.test(key) && after.facts.get(key) !== view.facts.get(key))
@@ -80,7 +78,7 @@ test("the way to a state does not matter", { timeout: 900_000 }, async (t) => {
       must(await manager.post("/containers/c1/start"));
       for (const verb of ["connect", "disconnect"]) {
         must(await manager.post(`/networks/n1/${verb}`, { Container: "c1", EndpointConfig: { GwPriority: 1 } }));
-        await lookUntil(site, (view) => [...brokenPromises(view), ...resolverProblems(view, "c1")]);
+        await lookUntil(site, (view) => [...promiseProblems(view), ...resolverProblems(view, "c1")]);
       }
     });
 
@@ -126,7 +124,7 @@ test("the way to a state does not matter", { timeout: 900_000 }, async (t) => {
         await eventually("the service runs", () => isSettled(site));
         (await republish(await readScene(site), { chance: () => hasNewIngress })?.run(site))?.forEach(must);
         await eventually("the service runs", () => isSettled(site));
-        await lookUntil(site, (view) => [...brokenPromises(view), ...resolverProblems(view, "s1")]);
+        await lookUntil(site, (view) => [...promiseProblems(view), ...resolverProblems(view, "s1")]);
       }
     });
   });

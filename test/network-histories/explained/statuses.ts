@@ -1,0 +1,51 @@
+// Commands that both engines refuse, with different statuses. Our reason must be true.
+import { hasSandbox, networkOf, rivalsForPorts } from "../scene.ts";
+import { type Circumstances, containersOf, type Difference, type Rule } from "./rule.ts";
+
+export const statusRules: readonly Rule[] = [
+  {
+    why: "we refuse an invalid request with a status from 400 to 409",
+    key: /^status$/,
+    ours: /^40\d/,
+    theirs: /^500/,
+    when: hasTrueReason,
+  },
+  {
+    why: "dockerd does not find an overlay that exists, because its host has not set it up",
+    key: /^status$/,
+    theirs: /^404 .*network \w+ not found/,
+    when: (difference, circumstances) =>
+      hasTrueReason(difference, circumstances) &&
+      circumstances.theirs.scene.networks.some(
+        ({ Name, Scope }) => Scope === "swarm" && difference.theirs?.includes(`network ${Name} not found`),
+      ),
+  },
+  {
+    why: "dockerd's status for a start without the first network depends on which network it tries first",
+    key: /^status$/,
+    theirs: /^404 .*could not find a network matching network mode/,
+    when: hasTrueReason,
+  },
+];
+
+/** Whether dockerd gives our reason too, or the scene confirms it. */
+function hasTrueReason(difference: Difference, { steps, ours: { scene } }: Circumstances): boolean {
+  const reason = difference.ours?.replace(/^\d+ /, "") ?? "";
+  if (difference.theirs?.includes(reason)) return true;
+
+  const line = steps.at(-1)?.line ?? "";
+  const containers = scene.containers.filter(({ name }) => containersOf(difference, steps).includes(name));
+  const host = containers[0]?.host ?? (line.startsWith("host2") ? 2 : 1);
+  const network = networkOf(scene, /network (\w+) not/.exec(reason)?.[1] ?? "", host);
+  if (/network \w+ not found/.test(reason)) return network === undefined;
+  if (/not manually attachable/.test(reason)) return network?.Attachable === false;
+  if (/private \(none\) mode/.test(reason))
+    return / none /.test(line) || containers.some((one) => one.networks.has("none"));
+  if (/port is already allocated/.test(reason)) {
+    return containers.some(({ name }) => rivalsForPorts(scene, name).some(hasSandbox));
+  }
+  if (/Cannot link to|not attached to default bridge/.test(reason)) {
+    return containers.some(({ HostConfig }) => Boolean(HostConfig.Links?.length));
+  }
+  return /Address already in use/.test(reason) && steps.some((step) => step.line.includes("--ip"));
+}
