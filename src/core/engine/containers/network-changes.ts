@@ -30,7 +30,8 @@ export async function connectNetwork(
   const network = await tryFind(networks, request.network);
   const before = await withoutNetwork(networks, endpointsOf(container.spec), network ?? request.network);
   const isHosts = container.spec.networkMode === "host" && network?.spec.driver === "host";
-  const isMember = isHosts || before.length < endpointsOf(container.spec).length;
+  const isInSettings = before.length < endpointsOf(container.spec).length;
+  const isMember = isHosts || (isInSettings && !isCutOff(networks, container, network));
   if (!isMember) refuseUnconnectable(container, network);
   if (isMember && container.state.kind !== "running") {
     // compat: the settings for a network that a stopped container already has can be changed.
@@ -188,6 +189,13 @@ export async function disconnectNetwork(
     await save({ networkMode, disconnectedMode: spec.disconnectedMode, endpoints: spec.endpoints });
     throw error;
   }
+}
+
+/** Whether a running container has no endpoint on a swarm's network, as after `docker swarm leave`. */
+function isCutOff(networks: ContainerNetworks, container: ContainerRecord, network: Network | undefined): boolean {
+  const { state, sandboxId } = container;
+  if (state.kind !== "running" || sandboxId === undefined || network?.scope === "local") return false;
+  return networks.sandbox(sandboxId)?.endpoints.every(({ networkId }) => networkId !== network?.id) ?? false;
 }
 
 /** `network` is the text as typed if it is not known here. */

@@ -21,7 +21,7 @@ test("a worker that leaves and joins again", async (t) => {
     await create("single", "--label", "weft.at-most-one=true");
     await create("job", "--mode", "replicated-job");
     const attached = ["--init", "--network", "cloth", "--ip", "10.8.0.99", "toolbox", "sleep", "1000"];
-    await lab.ok(2, "run", "-d", ...attached);
+    await lab.ok(2, "run", "-d", "--name", "stays", ...attached);
     await eventually("all run", async () => (await statesOn("host2")).join() === "Running,Running,Running,Running");
     await lab.ok(1, "node", "update", "--availability", "active", "host1");
 
@@ -33,7 +33,7 @@ test("a worker that leaves and joins again", async (t) => {
       await eventually("all run on the manager", async () => {
         return (await statesOn("host1")).filter((state) => state === "Running").length === 4;
       });
-      await lab.ok(1, "run", "-d", ...attached);
+      await lab.ok(1, "run", "-d", "--name", "peer", ...attached);
     });
 
     await t.test("its name means the new node, and the former one in a removal", async () => {
@@ -46,6 +46,14 @@ test("a worker that leaves and joins again", async (t) => {
       assert.match((await lab.docker(1, "node", "rm", "--force", "host2")).stderr, /ambiguous/);
       await lab.ok(1, "node", "rm", "host2");
       assert.equal(await lab.ok(1, "node", "ls", "-q", "-f", "name=host2"), newId);
+    });
+
+    await t.test("a container that has lost its overlay can be connected to it again", async () => {
+      await lab.ok(2, "network", "connect", "cloth", "stays");
+      await eventually("it reaches its peer", async () => {
+        return (await lab.docker(2, "exec", "stays", "ping", "-c", "1", "-W", "1", "peer")).code === 0;
+      });
+      assert.match((await lab.docker(2, "network", "connect", "cloth", "stays")).stderr, /already attached/);
     });
   });
 });
