@@ -219,6 +219,15 @@ test("a service's tasks are found by a port's name or number, each with the port
   assert.deepEqual(view.lookup("web.1.x.front", 4), ips("10.0.0.2"), "the names of the answer resolve");
 });
 
+test("SRV records are also found under tasks.NAME", () => {
+  const table = openNameTable();
+  const view = table.view(() => [net("n1", "front")]);
+  table.set("n1", "a", task(["web.1.x"], "10.0.0.2", {}));
+  const targetsOf = (service: string) => view.lookupPort(service, "80", "tcp")?.map(({ name }) => name);
+  for (const service of ["tasks.web", "Tasks.web.front"]) assert.deepEqual(targetsOf(service), ["web.1.x.front"]);
+  assert.equal(targetsOf("tasks.other"), undefined);
+});
+
 test("SRV targets are host names if the service asks for them, unless several tasks share one", () => {
   const table = openNameTable();
   const view = table.view(() => [net("n1", "front")]);

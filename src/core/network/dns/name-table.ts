@@ -130,7 +130,13 @@ class View implements NameView {
   }
 
   lookupPort(service: string, port: string, protocol: string): readonly ServiceTarget[] | undefined {
-    for (const { host, searched } of readings(service.toLowerCase(), this.#networks())) {
+    // Settings that were written for Docker name a service's tasks as `tasks.NAME`.
+    const name = service.toLowerCase();
+    return this.#lookupPort(name, port, protocol) ?? this.#lookupPort(name.replace(/^tasks\./, ""), port, protocol);
+  }
+
+  #lookupPort(service: string, port: string, protocol: string): readonly ServiceTarget[] | undefined {
+    for (const { host, searched } of readings(service, this.#networks())) {
       for (const one of this.#preferOwn(searched, host)) {
         const found = this.#namesOf(one).map((names) => names.tasks(host, one.stack));
         if (found.every((tasks) => tasks === undefined)) continue;
