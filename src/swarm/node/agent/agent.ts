@@ -49,6 +49,8 @@ const shortestPeriodMs = 100;
 /** Silence, in heartbeat periods, after which the manager's kernel is asked whether its host runs. */
 const silentPeriods = 1.4;
 const goodbyeMs = 1000;
+/** The notice that the tasks are gone needs a new connection while the manager replaces them, and nothing repeats it. */
+const leftNoticeMs = 10_000;
 /** How long a host that shuts down waits for a session. An election takes less. */
 const shutdownSessionMs = 10_000;
 const maxStatusesPerCall = 100;
@@ -272,7 +274,7 @@ export class Agent {
     if (this.#notifiedPeer === undefined) return;
     const connection = this.#options.connect(this.#notifiedPeer);
     try {
-      await this.#announceExit(leftHeader, connection.transport, signal);
+      await this.#announceExit(leftHeader, connection.transport, signal, leftNoticeMs);
     } finally {
       connection.close();
     }
@@ -307,10 +309,15 @@ export class Agent {
     return { ...this.#options.describe(), weftShuttingDown: this.#isShuttingDown };
   }
 
-  async #announceExit(header: string, transport: Transport | undefined, signal: AbortSignal): Promise<void> {
+  async #announceExit(
+    header: string,
+    transport: Transport | undefined,
+    signal: AbortSignal,
+    patienceMs = goodbyeMs,
+  ): Promise<void> {
     if (transport === undefined) return;
     const client = createClient(Dispatcher, transport);
-    const timeoutMs = goodbyeMs + this.#links.answerMs(this.#currentHost);
+    const timeoutMs = patienceMs + this.#links.answerMs(this.#currentHost);
     const options = { signal, timeoutMs, headers: { [header]: "1" } };
     await client.heartbeat({ sessionId: this.#sessionId }, options).catch(() => {}); // it notices later
   }
