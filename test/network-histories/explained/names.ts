@@ -2,6 +2,7 @@
 import type { View } from "../look.ts";
 import { holdersOn, type Lookup, networkWithAnswer } from "../name-holders.ts";
 import { type Container, hasSandbox, type Scene } from "../scene.ts";
+import type { Step } from "../steps/step.ts";
 import { callerOf, containersOf, type Difference, onlyIn, type Rule } from "./rule.ts";
 
 export const nameRules: readonly Rule[] = [
@@ -51,10 +52,14 @@ export const nameRules: readonly Rule[] = [
     why: "after a rename, dockerd lists DNS names for networks that have none",
     key: /^dns-names c\d@(bridge|none)$/,
     ours: /^$/,
-    when: (difference, { steps }) => {
-      const renaming = new RegExp(`rename \\w+ ${containersOf(difference, steps)[0]}$`);
-      return steps.some(({ line }) => renaming.test(line));
-    },
+    when: (difference, { steps }) => wasRenamedTo(containersOf(difference, steps)[0], steps),
+  },
+  {
+    why: "after a rename, dockerd also has a reverse name on the default bridge",
+    key: /^reverse \w+ asks c\d@bridge$/,
+    ours: /^NXDOMAIN$/,
+    theirs: /^c\d\.bridge$/,
+    when: ({ theirs = "" }, { steps }) => wasRenamedTo(theirs.split(".")[0], steps),
   },
 ];
 
@@ -65,6 +70,10 @@ function hasLinkOnBridge({ containers }: Scene, name: string): boolean {
   return containers.some(
     (one) => one.host === caller?.host && isLinked(one) && hasSandbox(one) && one.networks.has("bridge"),
   );
+}
+
+function wasRenamedTo(name: string | undefined, steps: readonly Step[]): boolean {
+  return steps.some(({ line }) => line.includes(": rename ") && line.endsWith(` ${name}`));
 }
 
 function callerIn({ scene }: View, difference: Difference): Container | undefined {
