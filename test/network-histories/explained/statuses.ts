@@ -38,6 +38,7 @@ function hasTrueReason(difference: Difference, { steps, ours: { scene } }: Circu
   const host = containers[0]?.host ?? (line.startsWith("host2") ? 2 : 1);
   const network = networkOf(scene, /network (\w+) not/.exec(reason)?.[1] ?? "", host);
   if (/network \w+ not found/.test(reason)) return network === undefined;
+  if (/is not connected to/.test(reason)) return containers.some((one) => !one.networks.has(reason.replace(/.* /, "")));
   if (/not manually attachable/.test(reason)) return network?.Attachable === false;
   if (/private \(none\) mode/.test(reason))
     return / none /.test(line) || containers.some((one) => one.networks.has("none"));
