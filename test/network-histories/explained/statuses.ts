@@ -36,7 +36,8 @@ function hasTrueReason(difference: Difference, { steps, ours: { scene } }: Circu
   const line = steps.at(-1)?.line ?? "";
   const containers = scene.containers.filter(({ name }) => containersOf(difference, steps).includes(name));
   const host = containers[0]?.host ?? (line.startsWith("host2") ? 2 : 1);
-  const network = networkOf(scene, /network (\w+) not/.exec(reason)?.[1] ?? "", host);
+  const term = /network (\w+) not/.exec(reason)?.[1] ?? "";
+  const network = networkOf(scene, term, host) ?? scene.networks.find(({ Id }) => Id === term);
   if (/network \w+ not found/.test(reason)) return network === undefined;
   if (/is not connected to/.test(reason)) return containers.some((one) => !one.networks.has(reason.replace(/.* /, "")));
   if (/not manually attachable/.test(reason)) return network?.Attachable === false;
