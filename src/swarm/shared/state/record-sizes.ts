@@ -10,8 +10,8 @@ const mebibyte = 1024 * 1024;
 const maxSpecBytes = 1.5 * mebibyte;
 /** A service has two specs, and tasks and nodes have copies of their networks. */
 const maxRecordBytes = 4 * mebibyte;
-/** A write with so much is full: it is made in one turn of the main thread. It can still take the largest record. */
-export const fullWrite = { bytes: mebibyte / 2, records: 256 } as const;
+/** A write with so much is full. It can still take the largest record. */
+export const fullWrite = { bytes: mebibyte, records: 512 } as const;
 /** A commit is at most a full write and this. etcd takes 8 MiB, and 20,000 keys. */
 const maxWriteBytes = 6.5 * mebibyte;
 /** Each key counts so much besides its value. That covers the key and the encryption, and limits the number of keys. */
