@@ -403,6 +403,8 @@ export class SimulatedHost {
     const node = {
       agent,
       worker,
+      // These nodes get no lists of networks, so a worker learns of an overlay by attaching to it.
+      shared: { attachableNetworks: () => [] },
       signal: never,
       dataPathAddress: this.address,
       dataPathPort: tunnelPort,
