@@ -61,6 +61,16 @@ export const nameRules: readonly Rule[] = [
     theirs: /^c\d\.bridge$/,
     when: ({ theirs = "" }, { steps }) => wasRenamedTo(theirs.split(".")[0], steps),
   },
+  {
+    why: "after a rename, dockerd answers with the address on the default bridge, which has no names",
+    key: /^name \w+ asks c\d A+$/,
+    theirs: /^c\d@bridge$/,
+    when: (difference, { steps, theirs }) => {
+      const name = lookupOf(difference, theirs)?.name;
+      const isOursRight = difference.ours === "NXDOMAIN" || isAnswerOfANetwork(difference, theirs);
+      return difference.theirs === `${name}@bridge` && wasRenamedTo(name, steps) && isOursRight;
+    },
+  },
 ];
 
 /** Whether the container links to one that runs on its host's default bridge. */

@@ -1,4 +1,5 @@
 // Commands that both engines refuse, with different statuses. Our reason must be true.
+import { sharesSubnet } from "../probes.ts";
 import { hasSandbox, networkOf, rivalsForPorts } from "../scene.ts";
 import { type Circumstances, containersOf, type Difference, type Rule } from "./rule.ts";
 
@@ -45,6 +46,10 @@ function hasTrueReason(difference: Difference, { steps, ours: { scene } }: Circu
     return / none /.test(line) || containers.some((one) => one.networks.has("none"));
   if (/port is already allocated/.test(reason)) {
     return containers.some(({ name }) => rivalsForPorts(scene, name).some(hasSandbox));
+  }
+  if (/conflicts with existing route/.test(reason)) {
+    const joined = containers.flatMap((one) => [...one.networks.keys()]);
+    return scene.networks.some((one) => joined.includes(one.Name) && sharesSubnet(scene, one));
   }
   if (/Cannot link to|not attached to default bridge/.test(reason)) {
     return containers.some(({ HostConfig }) => Boolean(HostConfig.Links?.length));
