@@ -13,7 +13,10 @@ export interface Variant {
 export async function startPair(engine: Engine, index: number, variant: Variant): Promise<Ends & AsyncDisposable> {
   const { isDirect, isEncrypted, hasPolicy, via } = variant;
   const [network, server, client] = [`net${index}`, `s${index}`, `c${index}`];
-  const options = [...(isDirect ? ["--opt=weft.direct=true"] : []), ...(isEncrypted ? ["--opt=encrypted"] : [])];
+
+  const options: string[] = [];
+  if (isDirect) options.push("--opt=weft.direct=true");
+  if (isEncrypted) options.push("--opt=encrypted");
   await docker(engine, 0, "network", "create", "-d", "overlay", ...options, network);
   const removing = (...services: string[]) => ({
     [Symbol.asyncDispose]: async () => void (await docker(engine, 0, "service", "rm", ...services)),
