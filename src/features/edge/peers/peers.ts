@@ -100,7 +100,7 @@ export class Peers {
     return (await Promise.all(peers.map(statusOf))).filter(({ gateways }) => gateways.length > 0);
   }
 
-  /** A peer's file may have no room for a new subnet. Only managers know of that one. */
+  /** A peer's file may lack addresses for a new subnet. Only managers know of that one. */
   async #describeNetwork(joined: PeerNetwork, isManager: boolean): Promise<string> {
     const { id, name, isRemoved } = joined;
     if (isRemoved === true) return `${name} (removed)`;
