@@ -42,6 +42,7 @@ function hasTrueReason(difference: Difference, { steps, ours: { scene } }: Circu
   if (/network \w+ not found/.test(reason)) return network === undefined;
   if (/is not connected to/.test(reason)) return containers.some((one) => !one.networks.has(reason.replace(/.* /, "")));
   if (/not manually attachable/.test(reason)) return network?.Attachable === false;
+  if (/cannot connect container to host network/.test(reason)) return / host /.test(line);
   if (/private \(none\) mode/.test(reason))
     return / none /.test(line) || containers.some((one) => one.networks.has("none"));
   if (/port is already allocated/.test(reason)) {

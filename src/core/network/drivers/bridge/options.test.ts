@@ -61,6 +61,21 @@ test("planPorts() leaves a port at the network's own publish address, in that ad
   assert.deepEqual(split("::1"), ["::"]);
 });
 
+test("planPorts() relays to a routed network only from an address that the port names", () => {
+  const hostAddresses = (options: Record<string, string>, hostAddress?: string) => {
+    const network = testNetwork("n", { options });
+    const port = { protocol: "tcp" as const, containerPort: 80, hostPortFirst: 8080, hostPortLast: 8080 };
+    const owner = { network, endpoint: testEndpoint(network, "172.18.0.2") };
+    const { translated } = plan(owner, [{ ...port, hostAddress: hostAddress as IpAddress | undefined }]);
+    return translated.map((one) => one.hostAddress);
+  };
+  assert.deepEqual(hostAddresses({ [mode4]: "routed" }), []);
+  for (const named of ["::", "::1", "fd00::111"]) {
+    assert.deepEqual(hostAddresses({ [mode4]: "routed" }, named), [named]);
+    assert.deepEqual(hostAddresses({ [mode6]: "routed" }, named), []);
+  }
+});
+
 test("endpoint options: settings of the interface by either spelling, others refused", () => {
   const key = "com.docker.network.endpoint.sysctls";
   assert.deepEqual(endpointSysctls({ [key]: "net.ipv4.conf.IFNAME.rp_filter=0,net.ipv6.conf.ifname.a.b=1" }), [

@@ -59,12 +59,12 @@ export function planPorts(
 function sideOf({ network, endpoint }: PortOwner, family: IpFamily) {
   const { gatewayMode } = parseBridgeOptions(network.spec.options);
   const hasAddress = (family === 4 ? endpoint.ipv4 : publishedIpv6Of(endpoint)) !== undefined;
-  // Nothing is relayed from a routed family, or to one.
-  const modes = hasAddress ? [gatewayMode[family]] : [gatewayMode[4], gatewayMode[6]];
   return {
     family,
     hasAddress,
-    isRouted: modes.includes("routed"),
+    isRouted: gatewayMode[family] === "routed",
+    // compat: IPv4 is only relayed on request. Nor does a routed network open a port of the host unasked.
+    isRelayedUnasked: family === 6 && gatewayMode[4] !== "routed",
     defaultAddress: defaultAddressOf(network),
   };
 }
@@ -77,10 +77,9 @@ function defaultAddressOf(network: Network): IpAddress | undefined {
 
 /** Undefined if the port is not published in this family. */
 function hostAddressOf(port: PortPublish, side: ReturnType<typeof sideOf>): IpAddress | undefined {
-  const { family, hasAddress, isRouted, defaultAddress } = side;
+  const { family, hasAddress, isRouted, isRelayedUnasked, defaultAddress } = side;
   if (isRouted && !hasAddress) return undefined;
   const named = port.hostAddress ?? defaultAddress;
   if (named !== undefined) return familyOf(named) === family ? named : undefined;
-  // compat: IPv4 is only relayed on request.
-  return family === 4 && !hasAddress ? undefined : anyAddress[family];
+  return hasAddress || isRelayedUnasked ? anyAddress[family] : undefined;
 }
