@@ -90,7 +90,7 @@ class Cluster {
   }
 
   runFor(ms: number): void {
-    for (const end = this.#now + ms; this.#now < end; ) {
+    for (const end = this.#now + ms; this.#now < end;) {
       const responses = this.#responses.splice(0);
       const tickAt = machine.nextDeadline(this.#node);
       this.#now = responses.length > 0 ? this.#now + 1 : Math.min(end, Math.max(this.#now, tickAt));

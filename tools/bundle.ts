@@ -60,7 +60,7 @@ const shared: BuildOptions = {
   // The paths of the sources in a bundle are relative to this directory.
   absWorkingDir: home,
   platform: "node",
-  target: "node24",
+  target: "node26",
   // Node runs `using` itself. esbuild's replacement keeps an error of one round of a loop, and throws it in the next.
   supported: { using: true },
   format: "esm",

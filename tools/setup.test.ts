@@ -179,11 +179,11 @@ test("the first tier takes nothing from sid", () => {
   assert.doesNotMatch(lines.join(), /unpack sid/);
 });
 
-test("where the lockfile has no Node, any from 24 on runs the client", () => {
+test("where the lockfile has no Node, any from 26 on runs the client", () => {
   const withNode = (version: string) =>
     refusal(`cmp() { :; }; has_npm_installed() { false; }; node() { echo ${version}; }; setup_node`);
-  for (const version of ["v24.0.0", "v24.20.1", "v26.1.0", "v30.0.0"]) assert.equal(withNode(version), "");
-  assert.equal(withNode("v22.9.0"), "Node 24 or newer is needed, found v22.9.0: install it");
+  for (const version of ["v26.0.0", "v26.14.1", "v28.1.0", "v30.0.0"]) assert.equal(withNode(version), "");
+  assert.equal(withNode("v24.9.0"), "Node 26 or newer is needed, found v24.9.0: install it");
 });
 
 test("without apt-get, the client is built with Node, and the servers' packages in a container", () => {

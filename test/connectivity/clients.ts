@@ -39,7 +39,7 @@ export class EchoStream implements Disposable {
 
   async exchange(data: Buffer, signal: AbortSignal): Promise<void> {
     this.#request.write(data);
-    for (let offset = 0; offset < data.length; ) {
+    for (let offset = 0; offset < data.length;) {
       if (this.#received.errored !== null) throw this.#received.errored;
       const chunk: Buffer | null = this.#received.read();
       if (chunk === null) await once(this.#received, "readable", { signal });

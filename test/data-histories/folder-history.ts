@@ -1,7 +1,7 @@
 // The steps of a writable folder, and their rule: edits arrive, and what a container wrote is never overwritten
 // unasked. Each edit and each write has a content of its own.
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isAtOrBelow } from "../../src/lib/base/content-manifest.ts";
 import { SimulatedFolder } from "./simulated-folder.ts";
 

@@ -1,6 +1,6 @@
 // The edits of a database's mount, `PGDATA` and image, and their rules. They know only where the database runs.
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isWithin } from "../../src/clients/deploy/stack/model.ts";
 import { type ComposeFile, dataPath, nameOnNode, parentPath, SimulatedProject } from "./simulated-project.ts";
 

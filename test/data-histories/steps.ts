@@ -1,5 +1,5 @@
 // The things that operators do to a swarm with one database. Host 1 is the manager.
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export const hosts = [1, 2, 3] as const;
 export const volumeName = "shop_data";

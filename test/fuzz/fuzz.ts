@@ -1,8 +1,8 @@
 // Gives a parser damaged samples and arbitrary bytes. It must return or refuse, and soon.
 import { isUtf8 } from "node:buffer";
 import { inspect } from "node:util";
-import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import { createContext, Script } from "node:vm";
+import * as fc from "fast-check";
 
 export interface Target {
   readonly name: string;
@@ -147,30 +147,29 @@ function shown(input: Buffer): string {
 }
 
 /** Tries `runs` inputs. Returns the first failure with its seed and its shrunk input, or undefined if there is none. */
-export function fuzz(
+export async function fuzz(
   target: Target,
   { seed, runs }: { readonly seed: number; readonly runs: number },
-): string | undefined {
-  let current: Buffer = Buffer.alloc(0);
+): Promise<string | undefined> {
+  // Only a script can be interrupted in an endless loop.
+  const script = new Script("attempt()");
+  const context = createContext();
   let failed: { readonly input: Buffer; readonly error: unknown } | undefined;
   let shrinkingEnd: number | undefined;
   const property = fc.property(inputsOf(target), (input) => {
     if (performance.now() > (shrinkingEnd ?? Infinity)) return;
-    current = input;
+    context["attempt"] = () => attempt(target, input);
     try {
-      attempt(target, input);
+      script.runInContext(context, { timeout: hangMs, displayErrors: false });
     } catch (error) {
       failed = { input, error };
       shrinkingEnd ??= performance.now() + mostShrinkingMs;
       throw error;
     }
   });
-  try {
-    // Only a script can be interrupted in an endless loop.
-    runInNewContext("check()", { check: () => fc.check(property, { seed, numRuns: runs }) }, { timeout: hangMs });
-  } catch (error) {
-    failed = { input: current, error };
-  }
+  await fc.assert(property, { seed, numRuns: runs }).catch((error: unknown) => {
+    if (failed === undefined) throw error;
+  });
   if (failed === undefined) return undefined;
   const why = inspect(failed.error)
     .split("\n", 12)

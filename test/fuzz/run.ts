@@ -6,7 +6,7 @@ import { targets } from "./targets.ts";
 const print = (line: string) => void process.stdout.write(`${line}\n`);
 const runs = 200;
 
-function main([seed, minutes, name]: readonly string[]): number {
+async function main([seed, minutes, name]: readonly string[]): Promise<number> {
   const chosen = targets.filter((target) => !name || target.name === name);
   if (chosen.length === 0) {
     process.stderr.write(`no target "${name}": expected ${targets.map((target) => target.name).join(", ")}\n`);
@@ -19,7 +19,7 @@ function main([seed, minutes, name]: readonly string[]): number {
   let rounds = 0;
   do {
     for (const target of sound) {
-      const failure = fuzz(target, { seed: first + rounds, runs });
+      const failure = await fuzz(target, { seed: first + rounds, runs });
       if (failure === undefined) continue;
       sound.delete(target);
       print(`not-ok  ${target.name}\n${failure.replace(/^/gm, "      | ")}`);
@@ -31,4 +31,4 @@ function main([seed, minutes, name]: readonly string[]): number {
   return sound.size === chosen.length ? 0 : 1;
 }
 
-process.exitCode = main(process.argv.slice(2));
+process.exitCode = await main(process.argv.slice(2));

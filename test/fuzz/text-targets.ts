@@ -32,7 +32,6 @@ import { swarmFacts } from "../../src/features/http-routing/swarm-facts.ts";
 import { EngineError } from "../../src/lib/base/errors.ts";
 import { parseHostAccess } from "../../src/lib/base/host-access.ts";
 import { ServiceSchema } from "../../src/lib/wire/gen/swarm_objects_pb.ts";
-import { decodeChunked } from "../../src/lib/wire/http/hijack.ts";
 import { buildConfig } from "../../src/server/daemon/config.ts";
 import { parseConfigFile, textOf } from "../../src/server/daemon/config-file.ts";
 import { options } from "../../src/server/daemon/options.ts";
@@ -73,20 +72,6 @@ export const textTargets: readonly Target[] = [
     parse(input) {
       for (const { hostPath } of parseHostAccess({ "weft.devices": input.toString() }).devices)
         assert.ok(`${hostPath}/`.startsWith("/dev/") && !hostPath.split("/").includes(".."), hostPath);
-    },
-  },
-  {
-    name: "http-chunks",
-    samples: ['4\r\n{"a"\r\nA;x=y\r\n:"0123456"\r\n1\r\n}\r\n0\r\n\r\nstdin'],
-    refusals: [SyntaxError],
-    parse(input) {
-      const { rest } = decodeChunked(input) ?? {};
-      if (rest === undefined) return;
-      assert.match(
-        input.toString("latin1", 0, input.length - rest.length),
-        /\r\n\r\n$/,
-        "a part of the body became stdin",
-      );
     },
   },
   {

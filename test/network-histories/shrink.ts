@@ -25,7 +25,7 @@ export async function shrink(
     await tryWith(shortest.steps.filter((step) => !subjectsOf(step).includes(name)));
   }
   for (let size = Math.ceil(shortest.steps.length / 2); size >= 1; size = Math.floor(size / 2)) {
-    for (let start = 0; start + size < shortest.steps.length; ) {
+    for (let start = 0; start + size < shortest.steps.length;) {
       if (!(await tryWith(shortest.steps.toSpliced(start, size)))) start += size;
     }
   }

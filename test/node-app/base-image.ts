@@ -1,4 +1,4 @@
-// Stands in for node:24-slim after `npm install`, because a lab has no internet.
+// Stands in for node:26-slim after `npm install`, because a lab has no internet.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { cacheDirectory, home } from "../../src/lib/base/installation.ts";
@@ -12,5 +12,5 @@ export async function loadNodeImage(lab: TestLab): Promise<void> {
   await succeeds("rootfs", () => command([`${home}/tools/rootfs`, archive, process.execPath, "env"]));
   await succeeds("tar", () => command(["tar", "-C", installed, "-rf", archive, "./node_modules"]));
   const variables = "ENV PATH=/node_modules/.bin:/usr/bin:/bin npm_config_update_notifier=false";
-  await lab.ok(1, "import", "-c", variables, archive, "node:24-slim");
+  await lab.ok(1, "import", "-c", variables, archive, "node:26-slim");
 }

@@ -1,7 +1,7 @@
 // Weeks of a shop's requests in virtual time, from the proxy's counts to the messages that the operator gets.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   afterProbe,
   afterReading,
@@ -24,7 +24,7 @@ interface Conditions {
   readonly isDatabaseDown?: boolean;
 }
 
-const draws = fc.sample(fc.noBias(fc.nat(999_999)), { seed: 1, numRuns: 50_021 });
+const draws = await fc.sample(fc.noBias(fc.nat(999_999)), { seed: 1, numRuns: 50_021 });
 
 class Site {
   readonly messages: string[] = [];

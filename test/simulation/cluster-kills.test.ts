@@ -29,7 +29,7 @@ for (const { name, act } of deeds) {
       await world.createNetwork("silk");
       await world.finish(world.run("there", { on: 3, networks: ["cloth", "silk"] }));
       let crashes = 0;
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         await world.finish(world.run("b", { on: 2, networks: ["cloth"] }));
         await world.agree();
         const { process } = host;

@@ -21,7 +21,7 @@ async function timeUntil(world: ClusterWorld, what: string, limitMs: number, loo
 }
 
 async function neverWithin(world: ClusterWorld, what: string, ms: number, look: () => boolean): Promise<void> {
-  for (const end = world.now + ms; world.now < end; ) {
+  for (const end = world.now + ms; world.now < end;) {
     await world.runFor(stepMs);
     assert.ok(!look(), `${what} at ${world.now}`);
   }

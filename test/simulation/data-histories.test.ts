@@ -1,7 +1,7 @@
 // `HISTORIES=n` and `SEED=n` in the environment choose more and other histories.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { folderHistories, playFolderHistory } from "../data-histories/folder-history.ts";
 import { History } from "../data-histories/history.ts";
 import { deploy, knownHistories, on, projectHistory, sharingHistory } from "../data-histories/known-histories.ts";
@@ -87,17 +87,15 @@ test("a one-off container starts on a node that has rejected its service's first
 const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 30), Number(process.env["SEED"] ?? 1)];
 
 test(`in ${numRuns} generated histories, a kept service has its rows or waits with the reason (SEED=${seed})`, () =>
-  fc.assert(fc.asyncProperty(historiesWithSnapshots(20), fc.noShrink(fc.nat()), play), {
+  fc.assert(fc.property(historiesWithSnapshots(20), fc.noShrink(fc.nat()), play), {
     numRuns,
     seed,
-    includeErrorInReport: true,
   }));
 
 test(`in ${numRuns} generated histories, so does a service without a label (SEED=${seed})`, () =>
-  fc.assert(fc.asyncProperty(historiesWithSnapshots(20), fc.noShrink(fc.nat()), playWithoutLabel), {
+  fc.assert(fc.property(historiesWithSnapshots(20), fc.noShrink(fc.nat()), playWithoutLabel), {
     numRuns,
     seed: seed + 1,
-    includeErrorInReport: true,
   }));
 
 test("no rollback returns to the overwrite of an interrupted deployment", async () => {
@@ -116,19 +114,17 @@ test("no rollback returns to the overwrite of an interrupted deployment", async 
 const folderRuns = 3 * numRuns;
 
 test(`in ${folderRuns} generated histories of a folder, edits arrive and containers' files stay (SEED=${seed})`, () =>
-  fc.assert(fc.asyncProperty(folderHistories(30), playFolderHistory), {
+  fc.assert(fc.property(folderHistories(30), playFolderHistory), {
     numRuns: folderRuns,
     seed,
-    includeErrorInReport: true,
   }));
 
 const mountRuns = 5 * numRuns;
 
 test(`in ${mountRuns} generated histories of mounts, no typo empties a database, and the way back is open (SEED=${seed})`, () =>
-  fc.assert(fc.asyncProperty(mountHistories(8), playMountHistory), {
+  fc.assert(fc.property(mountHistories(8), playMountHistory), {
     numRuns: mountRuns,
     seed,
-    includeErrorInReport: true,
   }));
 
 /** Applies steps without the model, which lets the operator choose any copy. */

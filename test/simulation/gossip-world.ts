@@ -408,7 +408,7 @@ export class World {
     const last = heap.pop() as Due;
     if (heap.length === 0) return;
     heap[0] = last;
-    for (let i = 0; ; ) {
+    for (let i = 0; ;) {
       const [left, right] = [2 * i + 1, 2 * i + 2];
       let least = i;
       if (left < heap.length && isBefore(heap[left] as Due, heap[least] as Due)) least = left;

@@ -2,7 +2,7 @@
 // nodes tasks have written. `HISTORIES=n` and `SEED=n` in the environment choose more and other histories.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NodeSpec_Availability } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState, UpdateConfig_UpdateOrder } from "../../src/lib/wire/gen/swarm_types_pb.ts";
 import { withImage, withReplicas } from "../../src/swarm/manager/orchestrator/testing-specs.ts";
@@ -90,4 +90,4 @@ async function play({ order, steps }: History): Promise<void> {
 const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 60), Number(process.env["SEED"] ?? 1)];
 
 test(`in ${numRuns} generated histories, a single replica never runs on an empty or older copy (SEED=${seed})`, () =>
-  fc.assert(fc.asyncProperty(anyHistory, play), { numRuns, seed, includeErrorInReport: true }));
+  fc.assert(fc.property(anyHistory, play), { numRuns, seed }));

@@ -14,13 +14,7 @@ import {
 import { changeTimeoutMs, handshake, type Visitors } from "./visitors.ts";
 
 export type Stage =
-  | "visited"
-  | "a tenth deployed"
-  | "deployed"
-  | "crashed"
-  | "renewed"
-  | "proxies replaced"
-  | "removed";
+  "visited" | "a tenth deployed" | "deployed" | "crashed" | "renewed" | "proxies replaced" | "removed";
 
 interface Scenario {
   readonly sites: readonly string[];

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeEntry, paddingOf, type TarKind, tarEnd } from "../../src/core/engine/files/tar.ts";
 import { makeNode } from "../../src/core/kernel/files/mod.ts";
 

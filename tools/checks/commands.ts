@@ -1,8 +1,8 @@
 // Gives each `weft` command in the product's texts and in the manual to the parser of the command line.
 import { readFileSync } from "node:fs";
-import { type Node, SyntaxKind } from "typescript/unstable/ast";
-import { isTemplateExpression } from "typescript/unstable/ast/is";
-import type { Project } from "typescript/unstable/sync";
+import { type Node, SyntaxKind } from "typescript/ast";
+import { isTemplateExpression } from "typescript/ast/is";
+import type { Project } from "typescript/sync";
 import { commandProblems, type Text, unknownValue } from "./command-line.ts";
 
 /** Tests and the changelog name commands that are wrong on purpose, and the generated pages repeat the sources. */

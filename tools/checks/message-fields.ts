@@ -1,6 +1,6 @@
 // Finds requests and responses of calls between nodes that have a field which their protobuf message lacks.
 // The compiler reports that only for a literal, and the field is silently dropped on its way.
-import type { Expression, Node, SourceFile } from "typescript/unstable/ast";
+import type { Expression, Node, SourceFile } from "typescript/ast";
 import {
   isArrowFunction,
   isBlock,
@@ -8,8 +8,8 @@ import {
   isIdentifier,
   isObjectLiteralExpression,
   isReturnStatement,
-} from "typescript/unstable/ast/is";
-import { type Checker, type Project, type Type, TypeFlags, type TypeReference } from "typescript/unstable/sync";
+} from "typescript/ast/is";
+import { type Checker, type Project, type Type, TypeFlags, type TypeReference } from "typescript/sync";
 
 const exempt = /\/gen\/|\.test\.ts$|\/(testing|fake)[\w-]*\.ts$/;
 /** Only these files call other nodes or handle their calls. */

@@ -1,8 +1,8 @@
 // Finds places where any string is used as the key of a plain object. `labels["constructor"]` is a function although
 // there is no such label, and `labels["__proto__"] = value` stores nothing.
-import { type Node, SyntaxKind } from "typescript/unstable/ast";
-import { isBinaryExpression, isElementAccessExpression } from "typescript/unstable/ast/is";
-import { type Project, TypeFlags } from "typescript/unstable/sync";
+import { type Node, SyntaxKind } from "typescript/ast";
+import { isBinaryExpression, isElementAccessExpression } from "typescript/ast/is";
+import { type Project, TypeFlags } from "typescript/sync";
 
 const exempt = /\/gen\/|\.test\.ts$|\/(testing|fake)[\w-]*\.ts$|^src\/lib\/base\/records\.ts$/;
 

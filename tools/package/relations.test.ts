@@ -14,7 +14,7 @@ function describePackage(name: string, version: string, ...fields: readonly stri
 const relations = readFileSync(join(import.meta.dirname, "debian/control"), "utf8").match(/^(Depends|Recommends):.*/gm);
 const weft = describePackage("weft", "1", ...(relations ?? []));
 const common =
-  "nftables, netbase, iproute2, procps, util-linux, passwd, ca-certificates, tini, rsync (= 3.2.7), libstdc++6";
+  "nftables, netbase, iproute2, procps, util-linux, passwd, ca-certificates, tini, rsync (= 3.2.7), libstdc++6, libatomic1";
 const base = describePackage("base", "1", `Provides: ${common}, libnftables1 (= 1.0.2), libc6 (= 2.35)`);
 const runtime = [describePackage("containerd", "1.7", "Depends: runc"), describePackage("runc", "1.1")];
 

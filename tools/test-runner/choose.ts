@@ -17,14 +17,7 @@ import { readFailedFiles } from "./failed-files.ts";
 import type { Shard } from "./options.ts";
 
 export type PartName =
-  | "check"
-  | "unit"
-  | "simulation"
-  | "integration"
-  | "installed"
-  | "alone"
-  | "full-kernel"
-  | "machines";
+  "check" | "unit" | "simulation" | "integration" | "installed" | "alone" | "full-kernel" | "machines";
 
 /** Test files of one kind. */
 export interface Part {

@@ -11,13 +11,13 @@ import { eventually } from "../../src/lib/base/testing-eventually.ts";
 /** A test that waits for a pipe. It prints now and then, because the runner saves the stacks once for each silence. */
 const source = `
   import { writeFileSync } from "node:fs";
-  import { readFile } from "node:fs/promises";
+  import { open } from "node:fs/promises";
   import { test } from "node:test";
   test("waits", async () => {
-    const read = readFile("pipe");
+    const opening = open("pipe");
     writeFileSync("pid", String(process.pid));
     using _ = setInterval(() => console.log("waiting"), 3000);
-    await read;
+    await (await opening).close();
   });`;
 
 test("the runner saves the stacks and pending requests of a silent test, which goes on", async (t) => {

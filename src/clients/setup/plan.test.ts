@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseCidr, parseIp } from "../../lib/base/ip.ts";
 import { describeStep } from "./describe.ts";
 import type { Engine, Host, Membership, Role, Step, Swarm, SwarmNode } from "./model.ts";
@@ -86,7 +86,7 @@ function run(world: Observed, { count = 99, maxSteps = 99 } = {}): Observed {
   return steps.slice(0, maxSteps).reduce(apply, world);
 }
 
-test("after any interrupted runs with fewer hosts, one more run finishes the swarm, and the next changes nothing", () => {
+test("after any interrupted runs with fewer hosts, one more run finishes the swarm, and the next changes nothing", async () => {
   const count = fc.integer({ min: 1, max: 6 });
   const runs = fc.array(fc.record({ count, maxSteps: fc.nat(20) }));
   const property = fc.property(count, fc.constantFrom("10.0.0", "203.0.113"), runs, (size, network, earlier) => {
@@ -96,7 +96,7 @@ test("after any interrupted runs with fewer hosts, one more run finishes the swa
     assert.equal(world.swarm.httpRouting, "with-certificates");
     assert.deepEqual(planSetup(world, wanted).steps, []);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 test("an upgrade takes the leader after the other managers, and changes no role, tunnel or log setting", () => {

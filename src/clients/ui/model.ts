@@ -161,8 +161,7 @@ export interface Details {
 
 /** The page shows an error in the place of the value. */
 export type DetailReply<K extends keyof Details> =
-  | { readonly value: Details[K]; readonly error?: never }
-  | { readonly value?: never; readonly error: string };
+  { readonly value: Details[K]; readonly error?: never } | { readonly value?: never; readonly error: string };
 
 /** How long the traffic page shows a refusal. */
 export const refusalsMs = 3_600_000;

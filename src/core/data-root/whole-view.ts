@@ -68,7 +68,7 @@ export function hideView(): void {
   // The removal of a mount propagates only to copies that have no mounts in them.
   const inner = readMounts().filter(({ path }) => path.startsWith(`${original}/`));
   for (const { path } of inner.toReversed()) unmountAt(path, "lazily");
-  for (let [copy] = listCopies(); copy !== undefined && unmountAt(copy.path, "lazily"); ) [copy] = listCopies();
+  for (let [copy] = listCopies(); copy !== undefined && unmountAt(copy.path, "lazily");) [copy] = listCopies();
 }
 
 /** The mounts that were made of the original, unless the operator has mounted something over them. */

@@ -168,7 +168,7 @@ class SocketTransport implements Transport {
     }
     socket.write(request);
     const decoder = this.#handlers.decoder();
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       try {
         const response = decoder.push(chunk);
         if (response === undefined) return;
@@ -212,7 +212,7 @@ class SocketTransport implements Transport {
     socket.on("end", () => {
       if (!isDone) socket.destroy();
     });
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       if (isDone || socket.destroyed) return;
       try {
         const request = decoder.push(chunk);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseCidr, parseIp, parseMac } from "../../lib/base/ip.ts";
 import { Secret } from "../../lib/base/secret.ts";
 import { type FakeKernel, openFakeKernel } from "./fake.ts";
@@ -179,7 +179,7 @@ function snapshot(kernel: FakeKernel): unknown {
 
 test("incremental = full: any way to a state ends in the same world, from which nothing leads on", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(desiredStates, { minLength: 1, maxLength: 4 }), async (states) => {
+    fc.property(fc.array(desiredStates, { minLength: 1, maxLength: 4 }), async (states) => {
       const [incremental, full] = [openFakeKernel(), openFakeKernel()];
       for (const state of states) await incremental.reconcile("u", state, signal);
       const last = states.at(-1) as readonly KernelObject[];
@@ -198,7 +198,7 @@ test("incremental = full: any way to a state ends in the same world, from which 
 
 test("a crash after any step, a new process, the same state: the same world", async () => {
   await fc.assert(
-    fc.asyncProperty(desiredStates, desiredStates, fc.nat(12), async (before, after, steps) => {
+    fc.property(desiredStates, desiredStates, fc.nat(12), async (before, after, steps) => {
       const [crashed, full] = [openFakeKernel(), openFakeKernel()];
       await crashed.reconcile("u", before, signal);
       await crashed.reconcile("u", after, stopAfter(steps)).catch(() => {});

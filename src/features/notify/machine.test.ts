@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { nextMessage, openOutbox, sentProblems, step } from "./machine.ts";
 import { problem, survey } from "./testing.ts";
 
@@ -108,7 +108,7 @@ test("a node comes before its services, and the end has the text that was sent",
   assert.equal(sentProblems(step(delivered, find("later"), 50_000))[0]?.what, "sent");
 });
 
-test("in any history a receiver gets starts and ends in turn, each for a reason, and at last knows the truth", () => {
+test("in any history a receiver gets starts and ends in turn, each for a reason, and at last knows the truth", async () => {
   const keys = ["a", "b", "c"];
   const phase = fc.record({
     steps: fc.integer({ min: 1, max: 12 }),
@@ -149,5 +149,5 @@ test("in any history a receiver gets starts and ends in turn, each for a reason,
     for (let i = 0; i < 220; i++) advance(atLast, []);
     assert.deepEqual(believed, new Set(atLast));
   });
-  fc.assert(check, { numRuns: 100 });
+  await fc.assert(check, { numRuns: 100 });
 });

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { formatEnvironment, parseEnvironment } from "./environment-file.ts";
 
-test("parseEnvironment() reads every value that formatEnvironment() wrote", () => {
+test("parseEnvironment() reads every value that formatEnvironment() wrote", async () => {
   const value = fc.string({ unit: fc.constantFrom(..."a =\"'\\`$#\nB") });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(fc.stringMatching(/^[A-Z]\w{0,8}$/), value), (variables) => {
       assert.deepEqual(parseEnvironment(formatEnvironment(variables)), { ...variables });
     }),

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytesOfName, pathOfName, textOfName } from "./file-names.ts";
 
-test("every name comes back as the same bytes, and no two are one text", () => {
+test("every name comes back as the same bytes, and no two are one text", async () => {
   const latin = Buffer.from("caf\xe9", "latin1");
   assert.equal(textOfName(latin), "caf\udce9");
   assert.equal(textOfName(Buffer.from("café")), "café");
@@ -14,7 +14,7 @@ test("every name comes back as the same bytes, and no two are one text", () => {
     fc.uint8Array({ maxLength: 12 }),
     fc.string({ unit: "binary" }).map((text) => new Uint8Array(Buffer.from(text))),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(odd, odd, (a, b) => {
       const [left, right] = [textOfName(a), textOfName(b)];
       assert.deepEqual(new Uint8Array(bytesOfName(left)), a);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   contains,
   formatCidr,
@@ -29,8 +29,8 @@ test("parseIp() gives RFC 5952 text", () => {
     assert.equal(tryParseIp(bad), undefined);
 });
 
-test("addresses survive bytes and numbers", () => {
-  fc.assert(
+test("addresses survive bytes and numbers", async () => {
+  await fc.assert(
     fc.property(fc.oneof(fc.ipV4(), fc.ipV6()), (text) => {
       const ip = parseIp(text);
       assert.equal(ipFromBytes(ipToBytes(ip)), ip);

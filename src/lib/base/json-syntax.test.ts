@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { findJsonSyntaxError } from "./json-syntax.ts";
 
 // The texts and positions were recorded from Go's encoding/json.
@@ -25,7 +25,7 @@ for (const [text, reason, at] of [
   test(`the fault in ${JSON.stringify(text)}`, () => assert.deepEqual(findJsonSyntaxError(text), { why: reason, at }));
 }
 
-test("a problem is found where JSON.parse() finds one, and nowhere else", () => {
+test("a problem is found where JSON.parse() finds one, and nowhere else", async () => {
   const isJson = (text: string) => {
     try {
       JSON.parse(text);
@@ -41,7 +41,7 @@ test("a problem is found where JSON.parse() finds one, and nowhere else", () => 
       const at = place % (json.length + 1);
       return json.slice(0, at) + one + json.slice(isCut ? at + 1 : at);
     });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.json(),

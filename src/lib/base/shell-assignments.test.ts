@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readAssignments } from "./shell-assignments.ts";
 
 const names = ["DOCKER_OPTS", "A", "B"];
@@ -40,13 +40,13 @@ const command = fc.oneof(
 const lineEnd = fc.constantFrom("\n", "\n\n\t", ' # it\'s "a" $(comment) \\\n', "; ", ";\n", "\n#A=1\n");
 const file = fc.array(fc.tuple(command, lineEnd).map(join), { maxLength: 5 }).map(join);
 
-test("generated files give what the shell gives, also as Windows saves them", () => {
+test("generated files give what the shell gives, also as Windows saves them", async () => {
   const property = fc.property(file, (text) => {
     const expected = askShell(text);
     assert.deepEqual(read(text), expected);
     assert.deepEqual(read(`\uFEFF${text.replaceAll("\n", "\r\n")}`), expected);
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });
 
 test("all else is an error with the file, the line and what to do, and without the value", () => {

@@ -88,7 +88,7 @@ async function untilOpen(
 
 class SqliteStore implements DiskStore {
   /** The thread, or a channel to that of another store. */
-  readonly #worker: Worker | MessagePort;
+  readonly #worker: Pick<Worker, "postMessage">;
   /** Resolves when the thread or the channel has ended. */
   readonly #ended: Promise<void>;
   readonly #log: Log;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineError } from "../../lib/base/errors.ts";
 import { encodeFrame } from "../../lib/wire/http/mod.ts";
+import { maximumJsonBytes } from "./body.ts";
 import { type ApiFixture, openFixture } from "./fixture.ts";
 
 const upgrade = "Connection: Upgrade\r\nUpgrade: tcp\r\n";
@@ -171,6 +172,32 @@ test("exec start has a JSON body before stdin, in one packet or byte by byte", a
     const state = await api.request("GET", `/exec/${exec}/json`);
     assert.equal(state.json()["ExitCode"], 3);
   }
+});
+
+test("an exec start whose body is broken ends its connection, and starts nothing", async () => {
+  await using api = await openFixture();
+  const id = await container(api);
+  await api.request("POST", `/containers/${id}/start`);
+  const made = await api.request("POST", `/containers/${id}/exec`, { Cmd: ["sh"], AttachStdout: true });
+  const exec = made.json<{ Id: string }>().Id;
+  const head = `POST /exec/${exec}/start HTTP/1.1\r\nHost: docker\r\nContent-Type: application/json\r\n${upgrade}`;
+  const large = " ".repeat(maximumJsonBytes + 1);
+  for (const rest of [
+    "Content-Length: 9\r\n\r\n{}",
+    "Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n",
+    "Transfer-Encoding: chunked\r\n\r\nzz\r\n{}\r\n0\r\n\r\n",
+    `Content-Length: ${large.length + 2}\r\n\r\n${large}{}`,
+  ]) {
+    const client = api.open(head + rest);
+    client.socket.end();
+    assert.doesNotMatch(await client.until("end"), /UPGRADED/);
+  }
+
+  const client = api.open(`${head}Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n`);
+  client.socket.write("1\r\n}\r\n0\r\n\r\n");
+  await client.until(/101 UPGRADED/);
+  api.modules.containers.process(exec).stdout.write("first");
+  await client.until(frame(1, "first"));
 });
 
 test("the start of an exec says how its output is framed, whatever its process has for a terminal", async () => {

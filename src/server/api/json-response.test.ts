@@ -4,7 +4,7 @@ import { createServer, get, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { jsonBytes } from "./body.ts";
 import { ShapedList, sendJson } from "./json-response.ts";
 
@@ -37,7 +37,7 @@ test("a response has the text of JSON.stringify, and a short one has its length"
     assert.equal(await text(response), String(jsonBytes(value)));
     assert.equal(response.headers["content-length"], String(jsonBytes(value).length));
   };
-  await fc.assert(fc.asyncProperty<[unknown]>(fc.jsonValue(), check), { examples: examples as [unknown][], seed: 1 });
+  await fc.assert(fc.property<[unknown]>(fc.jsonValue(), check), { examples: examples as [unknown][], seed: 1 });
 });
 
 test("other work has turns while a long list is shaped", async () => {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { stat, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { silentLog } from "../../lib/base/log.ts";
 import { fakeModules } from "./fake.ts";
 import { type ApiFixture, openFixture } from "./fixture.ts";
@@ -118,7 +118,7 @@ test("clients that go away in the middle hurt nobody", async () => {
 test("random bytes and huge headers are refused, and the daemon goes on", async () => {
   await using api = await openFixture();
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ minLength: 1, maxLength: 300 }), fc.boolean(), async (bytes, asRequest) => {
+    fc.property(fc.uint8Array({ minLength: 1, maxLength: 300 }), fc.boolean(), async (bytes, asRequest) => {
       const prefix = asRequest ? "POST /v1.50/containers/x/attach HTTP/1.1\r\n" : "";
       const client = api.open(Buffer.concat([Buffer.from(prefix), bytes, Buffer.from("\r\n\r\n")]));
       await new Promise((done) => setImmediate(done));

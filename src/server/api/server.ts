@@ -13,12 +13,12 @@ import { discardBody } from "../../lib/base/discard.ts";
 import { EngineError, type ErrorCode, messageOf } from "../../lib/base/errors.ts";
 import type { Log } from "../../lib/base/log.ts";
 import { Turns } from "../../lib/base/pacer.ts";
-import { acceptHijack, type Hijacked, openFront, readUpgradeBody, refuseHijack } from "../../lib/wire/http/mod.ts";
+import { acceptHijack, type Hijacked, openFront, refuseHijack } from "../../lib/wire/http/mod.ts";
 import { authorized, authorizersOf, userOf } from "./authorization.ts";
 import { isJsonType, jsonBytes, maximumJsonBytes, parseJson, readBody } from "./body.ts";
 import { browserRefusal } from "./browsers.ts";
 import type { Call, Reply, Route } from "./call.ts";
-import { errorBody, errorResponse, invalid } from "./errors.ts";
+import { errorBody, errorResponse } from "./errors.ts";
 import { sendJson } from "./json-response.ts";
 import { type Listener, type Listening, listenAll } from "./listener.ts";
 import type { ApiModules } from "./modules.ts";
@@ -231,8 +231,9 @@ class ApiServer {
       const found = this.#find(request);
       if (found?.route.hijack === undefined) throw new TypeError("not a hijack route");
       const { route, uri } = found;
-      const { body, rest } = await readUpgradeBody(request, socket, head);
-      const front = this.#localSockets.get(socket);
+      const body = await readBody(bodyOf(request), maximumJsonBytes);
+      // `socket` is a wrapper if the body came after the head.
+      const front = this.#localSockets.get(request.socket);
       const call: Call = {
         ...found.call,
         serveConnection: front && ((stream) => front.emit("connection", stream)),
@@ -246,7 +247,7 @@ class ApiServer {
         return acceptHijack(request, socket, {
           contentType: contentType(call, tty),
           headers: this.#commonHeaders().map(([name, value]) => `${name}: ${value}`),
-          stdinStart: rest,
+          stdinStart: head,
           greeting,
         });
       };
@@ -266,7 +267,7 @@ class ApiServer {
         socket.destroy();
         return;
       }
-      const response = errorResponse(error instanceof SyntaxError ? invalid(`invalid JSON: ${error.message}`) : error);
+      const response = errorResponse(error);
       if (response.isInternal) this.#logFailure(request, error, gone.signal.aborted);
       refuseHijack(socket, {
         status: response.status,
@@ -366,6 +367,7 @@ function acceptOverHttp(
   response.writeHead(200, { "Content-Type": type, Connection: "close" });
   response.flushHeaders();
   if (greeting !== undefined) response.write(greeting);
+  // @ts-expect-error Node also joins its own streams, but its types name only those of the web.
   const stream = Duplex.from({ readable: request, writable: response });
   stream.on("error", () => response.destroy());
   return {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { createSecureServer } from "node:http2";
+import { createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { before, describe, it } from "node:test";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { systemClock } from "../../lib/base/clock.ts";
@@ -51,7 +51,7 @@ async function refusal(shown: Shown, trust: Trust): Promise<ConnectError | undef
   let calls = 0;
   const server = createSecureServer({ key: shown.keyPem.reveal(), cert: Buffer.from(shown.chainPem) });
   server.on("sessionError", () => {});
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     calls += 1;
     stream.on("error", () => {});
     const headers = { ":status": 200, "content-type": "application/grpc", "grpc-status": String(Code.Unimplemented) };

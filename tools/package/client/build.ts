@@ -40,7 +40,7 @@ export function buildClient(output: string): string {
       version: packageVersion(),
       description: "The weft command for laptops: it manages Weft hosts through the Docker API",
       license: "Apache-2.0",
-      engines: { node: ">=24" },
+      engines: { node: ">=26" },
       bin: { weft: "weft.cjs" },
     };
     writeFileSync(join(root, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);

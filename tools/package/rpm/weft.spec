@@ -15,7 +15,7 @@ AutoReqProv: no
 # On RHEL, Docker's containerd.io contains runc and conflicts with that package, but does not provide its name.
 Requires: containerd >= 1.6, (runc >= 1.1 or containerd.io >= 1.6)
 Requires: nftables, iproute, procps-ng, util-linux, shadow-utils, ca-certificates, tar, findutils, rsync
-Requires: libstdc++, glibc >= 2.34
+Requires: libstdc++, libatomic, glibc >= 2.34
 Recommends: tini-static, tcpdump, xz
 Suggests: openssh-clients
 

@@ -18,7 +18,7 @@ export async function lastLogLines(api: DockerApi, task: Task): Promise<readonly
 
 function withoutHeaders(data: Buffer): Buffer {
   const parts: Buffer[] = [];
-  for (let offset = 0; offset + headerBytes <= data.length; ) {
+  for (let offset = 0; offset + headerBytes <= data.length;) {
     const end = offset + headerBytes + data.readUInt32BE(offset + 4);
     parts.push(data.subarray(offset + headerBytes, end));
     offset = end;

@@ -105,7 +105,7 @@ export async function awaitOneOff(
 ): Promise<Task> {
   using changes = await watchChanges(api);
   const deadline = performance.now() + timeoutMs;
-  for (let reported: string | undefined; ; ) {
+  for (let reported: string | undefined; ;) {
     const tasks = await api.call<readonly Task[]>("GET", withFilters("/tasks", { service: [id] }));
     const [task] = tasks.toSorted((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
     if (task !== undefined && (hasEnded(task) || until(task))) return task;

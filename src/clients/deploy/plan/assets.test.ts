@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { DockerApi } from "../observe/docker-api.ts";
 import { mountsOf } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
@@ -11,8 +11,8 @@ import { specFor } from "./plan.ts";
 
 const hourMs = 3_600_000;
 
-test("a release's files stay for a day after it was replaced, and do not pile up", () => {
-  fc.assert(
+test("a release's files stay for a day after it was replaced, and do not pile up", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 40 }), (pausesInHours) => {
       const directories = new Map<string, readonly string[]>();
       const filesOf = (sources: readonly AssetSource[]) =>

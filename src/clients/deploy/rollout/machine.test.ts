@@ -72,7 +72,7 @@ function run(services: Readonly<Record<string, Given>>, more: Partial<RolloutPla
   const limits = { timeoutMs: 200_000, maxWatchMs: 60_000, shouldRollBack: true, lastRelease: 7 };
   let rollout = startRollout({ stack: "shop", steps, orphans: [], baseline, ...limits, ...more }, continued, 0);
   const log: string[] = [];
-  for (let nowMs = 0, turns = 0; ++turns < 600; ) {
+  for (let nowMs = 0, turns = 0; ++turns < 600;) {
     const undos = rollout.phase.kind === "undoing" ? rollout.phase.undos : undefined;
     const now = all.flatMap(([name, given]) => {
       const undo = undos?.find((one) => one.name === name)?.kind;

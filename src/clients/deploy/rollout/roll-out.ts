@@ -51,7 +51,7 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal) {
   const run = await openRun({ ...options, clock });
   const reportProgress = progressReporter(report);
 
-  for (let rollout = run.start; ; ) {
+  for (let rollout = run.start; ;) {
     const seen = await run.observer.next(rollout);
     const [next, action] = advance(rollout, seen);
     rollout = next;

@@ -66,7 +66,7 @@ export function selectImages(images: readonly DockerImage[], used: ReadonlySet<s
  */
 export function layersUpTo(store: ImageStore, root: string, top: string): readonly DockerLayer[] {
   const layers = new Map<string, DockerLayer>();
-  for (let chainId = top; chainId !== "" && !layers.has(chainId); ) {
+  for (let chainId = top; chainId !== "" && !layers.has(chainId);) {
     const layer = store.layerOf(root, chainId);
     if (layer === undefined) throw new Error(`its layer ${chainId} is missing`);
     layers.set(chainId, layer);

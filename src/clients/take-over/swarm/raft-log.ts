@@ -61,7 +61,7 @@ interface LogFile {
 
 /** @returns the checksum at the end of the file. */
 function readLogFile({ path, bytes, sum, isFirst, isLast }: LogFile, take: (entry: LogEntry) => void): number {
-  for (let at = 0; at + lengthBytes <= bytes.length; ) {
+  for (let at = 0; at + lengthBytes <= bytes.length;) {
     const length = bytes.readBigUInt64LE(at);
     if (length === 0n) break;
     const size = Number(BigInt.asUintN(56, length));
@@ -93,7 +93,7 @@ function decodeRecord(bytes: Uint8Array): LogRecord | undefined {
 
 /** Whether a sector of the disk was not written yet. */
 function hasEmptySector(bytes: Buffer, from: number, to: number): boolean {
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     const end = Math.min(to, at - (at % sectorBytes) + sectorBytes);
     if (bytes.subarray(at, end).every((byte) => byte === 0)) return true;
     at = end;

@@ -36,7 +36,7 @@ export async function checkKv(t: TestContext, open: () => Promise<Kv>): Promise<
   await t.test("of many who delete a version, one succeeds, and nobody deletes the next key of that name", async () => {
     const { version } = await create(kv, key);
     const results = await Promise.all([kv, other, kv, other].map((by) => by.delete(key, version, signal)));
-    assert.deepEqual(results.sort(), [false, false, false, true]);
+    assert.deepEqual(results.filter(Boolean), [true]);
     assert.equal(await other.delete(key, version, signal), false);
 
     const next = await create(kv, key);

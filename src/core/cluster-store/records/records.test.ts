@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import { decodeBits, encodeBits, firstFree, isSet, noBits, setBits, withBit } from "./bits.ts";
 import { decodeEndpoint, encodeEndpoint } from "./endpoint.ts";
@@ -37,11 +37,11 @@ test("rows of bits are dockerd's, both ways", () => {
   }
 });
 
-test("a row of bits does what a plain set of numbers does", () => {
+test("a row of bits does what a plain set of numbers does", async () => {
   const length = fc.integer({ min: 1, max: 300 });
   const steps = fc.array(fc.record({ at: fc.nat(299), value: fc.boolean() }), { maxLength: 60 });
   const check = fc.tuple(fc.nat(320), fc.nat(320));
-  fc.assert(
+  await fc.assert(
     fc.property(length, steps, check, (size, changes, [first, last]) => {
       let bits = noBits(size);
       const plain = new Set<number>();
@@ -62,12 +62,12 @@ test("a row of bits does what a plain set of numbers does", () => {
   );
 });
 
-test("a damaged row of bits is refused", () => {
+test("a damaged row of bits is refused", async () => {
   const good = Buffer.from(encodeBits(withBit(noBits(256), 3, true)), "base64");
   for (const bytes of [good.subarray(0, 10), good.subarray(0, 20), good.subarray(0, 28), Buffer.alloc(0)]) {
     assert.throws(() => decodeBits(bytes.toString("base64")), { name: "DecodeError" });
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(good.length - 1), fc.nat(255), (at, value) => {
       const bytes = Buffer.from(good);
       bytes[at] = value;

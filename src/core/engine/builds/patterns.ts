@@ -68,7 +68,7 @@ function matcherOf(parts: readonly Part[]): (text: string) => boolean {
 
 function parse(pattern: string): readonly Part[] {
   const parts: Part[] = [];
-  for (let rest = pattern; rest !== ""; ) {
+  for (let rest = pattern; rest !== "";) {
     const [token = ""] = /^(?:\*\*\/?|\[(?:\\.|[^\]\\])+\]|\\?.)/su.exec(rest) ?? [];
     rest = rest.slice(token.length);
     if (token.startsWith("**")) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { checkResources } from "./check.ts";
 import { countCpus, parseCpuList } from "./cpu-list.ts";
@@ -110,12 +110,14 @@ test("ociResources() looks devices up and says nothing of what was not requested
   assert.throws(() => ociResources({ ...noLimits, cpuShares: -1 }, assert.fail), EngineError);
 });
 
-test("lists of processors", () => {
+test("lists of processors", async () => {
   assert.deepEqual([...(parseCpuList("0-2,5") ?? [])], [0, 1, 2, 5]);
   for (const bad of ["a", "1-", "3-1", "1,,2", "99999", "0-99999"]) assert.equal(parseCpuList(bad), undefined, bad);
   assert.equal(countCpus("0-3\n", 1), 4);
   assert.equal(countCpus("", 7), 7);
-  fc.assert(fc.property(fc.string(), (text) => (parseCpuList(text)?.size ?? 0) <= 8192 * Math.max(1, text.length)));
+  await fc.assert(
+    fc.property(fc.string(), (text) => (parseCpuList(text)?.size ?? 0) <= 8192 * Math.max(1, text.length)),
+  );
 });
 
 // These files were read in a container on Linux 6.1 with cgroups version 2.

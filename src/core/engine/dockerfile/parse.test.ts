@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DockerfileError } from "./error.ts";
 import type { Instruction } from "./model.ts";
 import { parseDockerfile, parseTrigger } from "./parse.ts";
@@ -216,7 +216,7 @@ describe("parseDockerfile()", () => {
     }
   });
 
-  it("throws nothing but its own error, whatever it reads", () => {
+  it("throws nothing but its own error, whatever it reads", async () => {
     const words = [
       "FROM a",
       "RUN",
@@ -247,7 +247,7 @@ describe("parseDockerfile()", () => {
       "\0",
       "é",
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...words), { maxLength: 30 }), (parts) => {
         try {
           parseDockerfile(`FROM a\n${parts.join("")}`);

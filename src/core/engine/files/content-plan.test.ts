@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type ContentEntry, isAtOrBelow, parentOf } from "../../../lib/base/content-manifest.ts";
 import { adoptedAfter, baseForReturn, carryOver, planContent, withKeptEntries } from "./content-plan.ts";
 
@@ -48,8 +48,8 @@ const tree = fc.tuple(leaf, fc.oneof(leaf, fc.tuple(leaf, leaf))).map(([a, b]): 
   return Object.fromEntries(Object.entries(all).flatMap(([path, value]) => (value ? [[path, value]] : [])));
 });
 
-test("without a conflict every edit arrives, and all that a container has changed stays", () => {
-  fc.assert(
+test("without a conflict every edit arrives, and all that a container has changed stays", async () => {
+  await fc.assert(
     fc.property(tree, tree, tree, (base, next, now) => {
       const { files, conflicts } = merge(base, next, now);
       if (conflicts.length > 0) return;
@@ -64,8 +64,8 @@ test("without a conflict every edit arrives, and all that a container has change
   );
 });
 
-test("overwriting the folder gives exactly the client's files", () => {
-  fc.assert(
+test("overwriting the folder gives exactly the client's files", async () => {
+  await fc.assert(
     fc.property(tree, tree, tree, (base, next, now) => assertTree(merge(base, next, now, [""]).files, next)),
     { numRuns: 300, seed: 1 },
   );
@@ -101,8 +101,8 @@ test("a rollback leaves what a container wrote, although the client has sent a c
   assert.deepEqual(adoptedAfter(adopted, merge(second, second, second, ["up"])), ["db"]);
 });
 
-test("an update and its rollback leave each file as it was", () => {
-  fc.assert(
+test("an update and its rollback leave each file as it was", async () => {
+  await fc.assert(
     fc.property(tree, tree, tree, (first, second, now) => {
       const update = merge(first, second, now);
       if (update.conflicts.length > 0) return;

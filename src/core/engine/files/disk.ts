@@ -13,7 +13,7 @@ type Times = readonly [accessedSeconds: number, modifiedSeconds: number];
 export function lstatSync(path: string): fs.Stats;
 export function lstatSync(path: string, options: { readonly throwIfNoEntry: false }): fs.Stats | undefined;
 export function lstatSync(path: string, options?: { readonly throwIfNoEntry: false }): fs.Stats | undefined {
-  return fs.lstatSync(pathOfName(path), options);
+  return options === undefined ? fs.lstatSync(pathOfName(path)) : fs.lstatSync(pathOfName(path), options);
 }
 
 /** In nanoseconds, because the times in `Stats` are less exact. */

@@ -61,8 +61,7 @@ export interface ContentRequest extends ContentUse {
 }
 
 export type ContentOutcome =
-  | { readonly kind: "done" | "needs-image" }
-  | { readonly kind: "refused"; readonly reason: string };
+  { readonly kind: "done" | "needs-image" } | { readonly kind: "refused"; readonly reason: string };
 
 export type FilesTask =
   | { readonly kind: "stat"; readonly view: View; readonly path: string }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { extract, pack } from "tar-stream";
 import { DecodeError } from "../../../lib/base/errors.ts";
 import { textOfName } from "../../../lib/base/file-names.ts";
@@ -51,8 +51,8 @@ const entries: fc.Arbitrary<TarEntry> = fc.record({
     .map((all) => new Map(Object.entries(all))),
 });
 
-test("an entry comes back as it was written", () => {
-  fc.assert(
+test("an entry comes back as it was written", async () => {
+  await fc.assert(
     fc.property(entries, (entry) => {
       const back = decode(encodeEntry(entry));
       const bytes = (xattrs: TarEntry["xattrs"]) => [...xattrs].map(([name, value]) => [name, [...value]]);
@@ -112,9 +112,9 @@ test("what we write another implementation reads, and the other way round", asyn
   assert.deepEqual([back.name, back.mode, back.uid, back.mtimeSeconds], [long, 0o640, 5, 7]);
 });
 
-test("damaged bytes give a DecodeError or another entry, nothing else", () => {
+test("damaged bytes give a DecodeError or another entry, nothing else", async () => {
   const whole = encodeEntry({ ...plain, name: "n".repeat(150) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: whole.length - 1 }), fc.integer({ min: 0, max: 255 }), (at, value) => {
       const damaged = Uint8Array.from(whole);
       damaged[at] = value;

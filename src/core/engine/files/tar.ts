@@ -207,7 +207,7 @@ function number(
 export function decodeRecords(bytes: Uint8Array, offset: number): ReadonlyMap<string, Uint8Array> {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const records = new Map<string, Uint8Array>();
-  for (let at = 0; at < buffer.length && buffer[at] !== 0; ) {
+  for (let at = 0; at < buffer.length && buffer[at] !== 0;) {
     const space = buffer.indexOf(0x20, at);
     const digits = space < 0 || space - at > 8 ? "" : buffer.toString("latin1", at, space);
     const length = /^[1-9]\d*$/.test(digits) ? Number(digits) : 0;

@@ -164,7 +164,7 @@ function makeFile(
 }
 
 export function writeAll(fd: number, bytes: Uint8Array): void {
-  for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at, bytes.length - at);
+  for (let at = 0; at < bytes.length;) at += writeSync(fd, bytes, at, bytes.length - at);
 }
 
 /** Attributes that this file system or kernel does not support are skipped, as in Docker. */
@@ -253,7 +253,7 @@ export class TarReader {
   }
 
   #data(bytes: number, take: (bytes: Uint8Array) => void): void {
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const got = this.#read(this.#buffer.subarray(0, left));
       if (got === 0) throw new DecodeError("contents", this.#offset, "unexpected EOF");
       left -= got;

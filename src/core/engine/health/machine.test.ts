@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beginHealth, probeDelayMs, stepHealth } from "./machine.ts";
 import { type HealthSpec, imageHealth, mergeHealth, probeCommand, shellOf } from "./model.ts";
 
@@ -14,8 +14,8 @@ const spec: HealthSpec = {
 };
 const result = (exitCode: number) => ({ startedAt: "", endedAt: "", exitCode, output: "" });
 
-test("stepHealth(): healthy after every success, unhealthy exactly after `retries` failures that count", () => {
-  fc.assert(
+test("stepHealth(): healthy after every success, unhealthy exactly after `retries` failures that count", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.record({ exitCode: fc.constantFrom(0, 1, 2, -1), gapMs: fc.nat({ max: 3000 }) }), { maxLength: 40 }),
       fc.integer({ min: 1, max: 5 }),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack } from "tar-stream";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { checkTar, decompress, detectCompression, peek, readArchive } from "./archive.ts";
@@ -32,7 +32,7 @@ describe("decompress()", () => {
   it("gives back any bytes, however they were packed and cut", async () => {
     const packers = [(data: Uint8Array) => data, gzipSync, zstdCompressSync];
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 2000 }), fc.integer({ min: 1, max: 700 }), async (data, size) => {
+      fc.property(fc.uint8Array({ maxLength: 2000 }), fc.integer({ min: 1, max: 700 }), async (data, size) => {
         fc.pre(detectCompression(data) === "none");
         for (const packer of packers) {
           assert.deepEqual(await whole(decompress(pieces(packer(data), size), never)), Buffer.from(data));
@@ -83,7 +83,7 @@ describe("readArchive()", () => {
     const good = await tarOf([{ name: "a", data: "x".repeat(1000) }, { name: "b" }]);
     const spoil = fc.record({ at: fc.nat(good.length - 1), byte: fc.nat(255), cut: fc.nat(good.length) });
     await fc.assert(
-      fc.asyncProperty(spoil, async ({ at, byte, cut }) => {
+      fc.property(spoil, async ({ at, byte, cut }) => {
         const bad = Buffer.from(good);
         bad[at] = byte;
         try {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { applyChanges } from "./changes.ts";
 
@@ -75,7 +75,7 @@ describe("applyChanges()", () => {
     }
   });
 
-  it("refuses or accepts any text", () => {
+  it("refuses or accepts any text", async () => {
     const word = fc.constantFrom(
       "CMD",
       "ENV",
@@ -87,7 +87,7 @@ describe("applyChanges()", () => {
       "ONBUILD",
       "WORKDIR",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(word, fc.string(), (instruction, rest) => {
         try {
           applyChanges([`${instruction} ${rest}`]);
@@ -98,8 +98,8 @@ describe("applyChanges()", () => {
     );
   });
 
-  it("keeps any value of ENV that is quoted", () => {
-    fc.assert(
+  it("keeps any value of ENV that is quoted", async () => {
+    await fc.assert(
       fc.property(fc.stringMatching(/^[^"$\\\r\n]*$/), (value) => {
         assert.deepEqual(applyChanges([`ENV a="${value}"`]), { Env: [`a=${value}`] });
       }),

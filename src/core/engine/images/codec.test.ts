@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   chainIds,
   DocumentError,
@@ -70,12 +70,12 @@ describe("decodeManifest()", () => {
     assert.throws(() => decodeManifest(deep, undefined), /exceeded max depth/);
   });
 
-  it("is total over any bytes and any JSON", () => {
+  it("is total over any bytes and any JSON", async () => {
     const input = fc.oneof(
       fc.uint8Array(),
       fc.json().map((text) => new TextEncoder().encode(text)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(input, (data) => {
         for (const decode of [() => decodeManifest(data, undefined), () => decodeConfig(data)]) {
           try {

@@ -307,7 +307,7 @@ export async function* streamBlobThrough(
     yield* readThroughContainerd(containerd, digest, signal);
     return;
   }
-  for (let at = 0; at < sizeBytes; ) {
+  for (let at = 0; at < sizeBytes;) {
     signal.throwIfAborted();
     const { buffer, bytesRead } = await file.read(nextBuffer(sizeBytes - at));
     if (bytesRead === 0) throw new Error(`the content of ${digest} ends after ${at} of ${sizeBytes} bytes`);

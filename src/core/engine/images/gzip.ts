@@ -67,7 +67,7 @@ async function* blocksOf(source: AsyncIterable<Uint8Array>, count: number): Asyn
   let block: Buffer = Buffer.allocUnsafe(blockBytes);
   let length = 0;
   for await (const chunk of source) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const part = chunk.subarray(at, at + blockBytes - length);
       block.set(part, length);
       at += part.length;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   canonicalString,
   familiarName,
@@ -73,8 +73,8 @@ describe("parseReference()", () => {
   );
   const names = fc.record({ domain, path: fc.array(component, { minLength: 1, maxLength: 4 }), tag });
 
-  it("gives back what it wrote, familiar or canonical", () => {
-    fc.assert(
+  it("gives back what it wrote, familiar or canonical", async () => {
+    await fc.assert(
       fc.property(names, (name) => {
         const reference = parseReference(`${name.domain}/${name.path.join("/")}:${name.tag}`);
         assert.deepEqual(parseReference(canonicalString(reference)), reference);
@@ -88,8 +88,8 @@ describe("parseReference()", () => {
     );
   });
 
-  it("refuses or accepts any text, never throws anything else", () => {
-    fc.assert(
+  it("refuses or accepts any text, never throws anything else", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.string(), fc.stringMatching(/^[a-zA-Z0-9.:/@_-]*$/)), (text) => {
         try {
           const reference = parseReference(text);

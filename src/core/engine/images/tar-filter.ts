@@ -112,7 +112,7 @@ class BlockReader {
 
   /** Yields this many bytes, in pieces of any size. */
   async *pass(count: number): AsyncGenerator<Uint8Array> {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       if (this.#buffered.length === 0) {
         const next = await this.#chunks.next();
         if (next.done === true) throw damaged("it is truncated");

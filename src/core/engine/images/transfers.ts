@@ -82,7 +82,7 @@ export class Semaphore {
   }
 
   #admit(): void {
-    for (let next = this.full ? undefined : this.#waiting.shift(); next !== undefined; ) {
+    for (let next = this.full ? undefined : this.#waiting.shift(); next !== undefined;) {
       this.#taken += 1;
       next();
       next = this.full ? undefined : this.#waiting.shift();

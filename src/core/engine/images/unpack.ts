@@ -188,7 +188,7 @@ export async function snapshotChain(
   top: string,
 ): Promise<readonly string[]> {
   const chain: string[] = [];
-  for (let key = top; key !== ""; ) {
+  for (let key = top; key !== "";) {
     try {
       const { info } = await containerd.snapshots.stat({ snapshotter, key });
       chain.push(key);

@@ -48,7 +48,7 @@ export function legacyImages(layers: ReadonlyMap<string, LegacyLayer>, repositor
   const budget = new DocumentBudget();
   return [...tops].map((top) => {
     const chain = [];
-    for (let id = top; id !== "" || chain.length === 0; ) {
+    for (let id = top; id !== "" || chain.length === 0;) {
       const layer = parsed.get(id);
       if (layer === undefined)
         throw new DocumentError("archive", `layer ${JSON.stringify(id)} is referenced but missing`);

@@ -43,7 +43,7 @@ export async function awaitExit(
   signal: AbortSignal,
 ): Promise<Exit | undefined> {
   const { containerId, first } = wait;
-  for (let waiting = first; !signal.aborted; ) {
+  for (let waiting = first; !signal.aborted;) {
     try {
       const response = await withSignal(waiting, signal);
       return { exitCode: response.exitStatus, exitedAt: response.exitedAt && formatNanoTime(response.exitedAt) };

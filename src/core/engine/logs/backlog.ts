@@ -123,7 +123,7 @@ export class Backlog implements Disposable {
   #parse(lines: Buffer): Omit<Batch, "isFull"> {
     const [messages, places]: [Message[], Place[]] = [[], []];
     let { parts } = this.#position;
-    for (let start = 0; start < lines.length; ) {
+    for (let start = 0; start < lines.length;) {
       const end = lines.indexOf(10, start) + 1;
       const entry = parseEntry(lines.toString("utf8", start, end));
       start = end;

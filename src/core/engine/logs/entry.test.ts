@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { getHeapSpaceStatistics } from "node:v8";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { entryFormatter, parseEntry } from "./entry.ts";
 
 const time = "2024-05-01T12:00:00.123456789Z";
@@ -11,10 +11,10 @@ function oldObjectBytes(): number {
   return process.memoryUsage().heapUsed - (young?.space_used_size ?? 0);
 }
 
-test("parseEntry() returns what was formatted, whether or not it needed escapes", () => {
+test("parseEntry() returns what was formatted, whether or not it needed escapes", async () => {
   const character = fc.constantFrom(...'ab n"\\/[]{},:\t\n\u0000\u007fµ🙂');
   const stream = fc.constantFrom("stdout" as const, "stderr" as const);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.string({ unit: character, maxLength: 4 }),
       fc.constantFrom("", "\n"),

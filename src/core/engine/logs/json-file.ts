@@ -213,7 +213,7 @@ export class JsonFileLog implements Disposable {
     try {
       this.#position?.announce({ after, size: this.#size, length: bytes.length });
       crashPoint("log.announce");
-      for (let at = 0; at < bytes.length; ) at += writeSync(this.#fd, bytes, at);
+      for (let at = 0; at < bytes.length;) at += writeSync(this.#fd, bytes, at);
       crashPoint("log.write");
       this.#size += bytes.length;
       this.#position?.done(after);
@@ -312,7 +312,7 @@ function endOfEntry(bytes: Buffer, start: number): number {
 
 /** Whether one of these complete lines must be split. Checks each byte at most once, however long the lines are. */
 function hasLongLine(lines: Buffer): boolean {
-  for (let start = 0; lines.length - start > maximumLineBytes; ) {
+  for (let start = 0; lines.length - start > maximumLineBytes;) {
     const lastEnd = lines.lastIndexOf(newline, start + maximumLineBytes - 1);
     if (lastEnd < start) return true;
     start = lastEnd + 1;

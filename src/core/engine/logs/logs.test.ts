@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { systemClock } from "../../../lib/base/clock.ts";
 import type { LogOptions } from "../container-api.ts";
 import { LogCompressor } from "./compress.ts";
@@ -70,7 +70,7 @@ async function* readLines(...request: Parameters<typeof readLog>) {
 
 test("what is written comes back byte for byte, however it was cut", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.tuple(fc.constantFrom("stdout", "stderr"), fc.string({ unit: "grapheme", maxLength: 40 })), {
         maxLength: 20,
       }),
@@ -172,7 +172,7 @@ test("since finds the same lines as a filter, in all files, also if the clock wa
   const files = fc.tuple(fc.array(line, { maxLength: 6 }), fc.array(line, { maxLength: 6 }));
   rotations = 1;
   await fc.assert(
-    fc.asyncProperty(files, fc.nat(21), async ([older, newer], since) => {
+    fc.property(files, fc.nat(21), async ([older, newer], since) => {
       const logOf = (one: (typeof older)[number]) => `"time":"9999 ${one.second}${"x".repeat(one.length)}\n`;
       const textOf = (lines: typeof older) =>
         lines.map((one) => entryFormatter("stdout", timeOf(one.second))(logOf(one))).join("");
@@ -337,8 +337,8 @@ test("long lines take no more time a byte than short ones", { timeout: 60_000 },
   assert.equal(readFileSync(path, "utf8").split("\n").length - 1, 8000);
 });
 
-test("many lines at once are the entries that each of them would be", () => {
-  fc.assert(
+test("many lines at once are the entries that each of them would be", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.string({ maxLength: 60, unit: fc.constantFrom(...'abcdefgh"\\\u0001\u007fä€😀') }), {
         minLength: 200,
@@ -431,7 +431,7 @@ test("files that are put aside while others are being compressed keep what is th
   assert.equal(seen, expected);
 });
 
-test("a log that grew without a limit stays until output of a like size has followed, and then keeps the limit", () => {
+test("a log that grew without a limit stays until output of a like size has followed, and then keeps the limit", async () => {
   const property = fc.property(fc.integer({ min: 2, max: 6 }), fc.integer({ min: 1, max: 40 }), (files, times) => {
     for (const name of readdirSync(directory)) rmSync(join(directory, name));
     const limits = { maximumBytes: 1000, maximumFiles: files, isImplicit: true } as const;
@@ -450,5 +450,5 @@ test("a log that grew without a limit stays until output of a like size has foll
     for (let more = 0; more < 2 * lines + 8 * files; more++) writeLine();
     assert.ok(texts().join("").length <= files * (limits.maximumBytes + lineBytes));
   });
-  fc.assert(property, { numRuns: 20 });
+  await fc.assert(property, { numRuns: 20 });
 });

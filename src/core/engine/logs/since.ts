@@ -18,13 +18,13 @@ export async function findSince(
 ): Promise<number | undefined> {
   const pattern = new RegExp(`"time":"${notBefore(since.slice(0, secondsLength))}`);
   const block = Buffer.allocUnsafe(blockBytes);
-  for (let position = start; position < end; ) {
+  for (let position = start; position < end;) {
     signal.throwIfAborted();
     const { bytesRead } = await file.read(block, 0, Math.min(blockBytes, end - position), position);
     const length = block.subarray(0, bytesRead).lastIndexOf(newline) + 1;
     // This entry is incomplete or longer than a block, and is left to the reader.
     if (length === 0) return position;
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const sliceEnd = block.indexOf(newline, Math.min(at + sliceBytes, length - 1)) + 1;
       const found = block.toString("latin1", at, sliceEnd).search(pattern);
       if (found >= 0) return position + block.lastIndexOf(newline, at + found) + 1;

@@ -52,7 +52,7 @@ export function markRootfs(mounts: readonly SnapshotMount[]): void {
 export function locate(layers: RootfsLayers, path: string): ConfinedPath | undefined {
   let pending = path.split("/").filter(isStep);
   let resolved: string[] = [];
-  for (let links = 0; pending.length > 0; ) {
+  for (let links = 0; pending.length > 0;) {
     const [name, ...rest] = pending as [string, ...string[]];
     pending = rest;
     if (name === "..") {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../../lib/base/errors.ts";
 import { type DbMessage, decodeDbMessage, encodeDbMessage } from "./codec.ts";
 
@@ -61,19 +61,19 @@ const messages: fc.Arbitrary<DbMessage> = fc.oneof(
   fc.record({ kind: fc.constant("delivery-ack" as const), ...route }),
 );
 
-test("messages survive the wire", () => {
-  fc.assert(
+test("messages survive the wire", async () => {
+  await fc.assert(
     fc.property(messages, (message) => {
       assert.deepEqual(structuredClone(decodeDbMessage(encodeDbMessage(message))), structuredClone(message));
     }),
   );
 });
 
-test("decoding is total, and refuses what is not NetworkDB's", () => {
+test("decoding is total, and refuses what is not NetworkDB's", async () => {
   for (const text of ["", "0a", "0300", "08631200", "84a54c54696d6501"]) {
     assert.throws(() => decodeDbMessage(Buffer.from(text, "hex")), DecodeError);
   }
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 5 }), (message, edits) => {
       const mutated = Uint8Array.from(encodeDbMessage(message));
       for (const [at, value] of edits) mutated[at % mutated.length] = value;

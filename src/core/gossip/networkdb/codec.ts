@@ -94,14 +94,7 @@ interface Compound {
 }
 
 export type DbMessage =
-  | NodeEvent
-  | NetworkEvent
-  | TableMessage
-  | NetworkPushPull
-  | BulkSync
-  | Compound
-  | Delivery
-  | DeliveryAck;
+  NodeEvent | NetworkEvent | TableMessage | NetworkPushPull | BulkSync | Compound | Delivery | DeliveryAck;
 
 const nodeChanges = { join: NodeEvent_Type.JOIN, leave: NodeEvent_Type.LEAVE } as const;
 const networkChanges = { join: NetworkEvent_Type.JOIN, leave: NetworkEvent_Type.LEAVE } as const;

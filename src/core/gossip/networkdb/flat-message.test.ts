@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { GossipMessageSchema, MessageType, TableEventSchema } from "../../../lib/wire/gen/networkdb_pb.ts";
 import { encodeFlat } from "./flat-message.ts";
 
@@ -18,12 +18,12 @@ const events = fc.record({
   residualReapTime: fc.oneof(fc.constant(0), fc.integer()),
 });
 
-test("encodeFlat() gives the bytes of toBinary(), also after a message that it had to refuse", () => {
+test("encodeFlat() gives the bytes of toBinary(), also after a message that it had to refuse", async () => {
   const property = fc.property(events, (event) => {
     assert.throws(() => encodeFlat(type, TableEventSchema, { ...event, residualReapTime: 2 ** 40 }));
     const data = toBinary(TableEventSchema, create(TableEventSchema, event));
     const wanted = toBinary(GossipMessageSchema, create(GossipMessageSchema, { type, data }));
     assert.deepEqual(encodeFlat(type, TableEventSchema, event), wanted);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

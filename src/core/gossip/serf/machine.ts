@@ -29,8 +29,7 @@ export interface SerfNode {
 }
 
 export type SerfOutput =
-  | { readonly kind: "event"; readonly event: SerfEvent }
-  | { readonly kind: "query"; readonly query: SerfQuery };
+  { readonly kind: "event"; readonly event: SerfEvent } | { readonly kind: "query"; readonly query: SerfQuery };
 
 export function createSerf(name: string): SerfNode {
   return {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeSerf, encodeSerf, type SerfMessage } from "./codec.ts";
 import { createSerf, delegateOf, receive, receiveState, userEvent } from "./machine.ts";
 
@@ -39,7 +39,7 @@ test("what serf 0.9.4 sends is read", () => {
   assert.equal(decodeSerf(bytes("08")), undefined);
 });
 
-test("messages survive the way, and damaged ones are refused or read, never more", () => {
+test("messages survive the way, and damaged ones are refused or read, never more", async () => {
   const payload = fc.uint8Array({ maxLength: 40 });
   const [time, name] = [fc.nat(2 ** 40), fc.string({ maxLength: 20 })];
   const id = fc.nat();
@@ -54,8 +54,8 @@ test("messages survive the way, and damaged ones are refused or read, never more
       { noNullPrototype: true },
     ),
   );
-  fc.assert(fc.property(message, (sent) => assert.deepEqual(decodeSerf(encodeSerf(sent)), sent)));
-  fc.assert(
+  await fc.assert(fc.property(message, (sent) => assert.deepEqual(decodeSerf(encodeSerf(sent)), sent)));
+  await fc.assert(
     fc.property(message, fc.nat(), fc.nat(255), (sent, at, value) => {
       const damaged = Uint8Array.from(encodeSerf(sent));
       damaged[at % damaged.length] = value;

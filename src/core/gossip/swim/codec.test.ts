@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../../lib/base/errors.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
 import { type Random, seededRandom } from "../../../lib/base/random.ts";
@@ -149,8 +149,8 @@ const streamMessages: fc.Arbitrary<StreamMessage> = fc.oneof(
 );
 const keyrings = fc.constantFrom([], [key], [otherKey, key]);
 
-test("messages survive packets with every layer", () => {
-  fc.assert(
+test("messages survive packets with every layer", async () => {
+  await fc.assert(
     fc.property(
       fc.array(packetMessages, { minLength: 1, maxLength: 60 }),
       keyrings,
@@ -165,8 +165,8 @@ test("messages survive packets with every layer", () => {
   );
 });
 
-test("messages survive streams cut anywhere", () => {
-  fc.assert(
+test("messages survive streams cut anywhere", async () => {
+  await fc.assert(
     fc.property(streamMessages, keyrings, fc.integer({ min: 1, max: 700 }), (sent, ring, chunkBytes) => {
       const bytes = encodeStream(sent, ring, random);
       const decoder = new StreamDecoder(ring);
@@ -178,7 +178,7 @@ test("messages survive streams cut anywhere", () => {
   );
 });
 
-test("decoding is total", () => {
+test("decoding is total", async () => {
   const sample = fc.oneof(
     packetMessages.map(
       (m) => encodePackets([encodeMessage(m), encodeMessage(m)], { keyring: [], random, withCrc: false })[0],
@@ -186,7 +186,7 @@ test("decoding is total", () => {
     packetMessages.map(encodeMessage),
     streamMessages.map(encodeStreamMessage),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(sample, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }), fc.nat(), (bytes, edits, cut) => {
       const mutated = Uint8Array.from(bytes ?? []);
       for (const [at, value] of edits) mutated[at % mutated.length] = value;

@@ -108,7 +108,7 @@ test("a member that answers only by detours, again and again, has no UDP, or is 
   receive(swim, alive("b", 3));
   /** Lets `a` answer its next two probes in this way, and `b` directly. */
   const answer = (way: "directly" | "to b" | "to b, and over TCP") => {
-    for (let probes = 0; probes < 2; ) {
+    for (let probes = 0; probes < 2;) {
       if (swim.probe?.kind !== "direct") runTo(swim, swim.probeAt);
       const { probe } = swim;
       assert.ok(probe !== undefined);

@@ -2,7 +2,7 @@
 // and as streams.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../../lib/base/errors.ts";
 import { systemRandom as random } from "../../../lib/base/random.ts";
 import { keyringOf } from "../keyring.ts";
@@ -99,7 +99,7 @@ test("one bit flipped anywhere, or one byte cut off, and it is refused", () => {
   }
 });
 
-test("a stream that claims more than there may be is refused at its header, and rubbish before anything is kept", () => {
+test("a stream that claims more than there may be is refused at its header, and rubbish before anything is kept", async () => {
   const keyring = ring(1);
   for (const claim of [0xffffffff, (40 << 20) + 30]) {
     const header = new Uint8Array(5);
@@ -107,7 +107,7 @@ test("a stream that claims more than there may be is refused at its header, and 
     new DataView(header.buffer).setUint32(1, claim);
     assert.throws(() => new StreamDecoder(keyring).push(header), /remote node state is larger than limit/);
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 2000 }), (bytes) => {
       refusesStream(bytes, keyring);
       refusesPacket(bytes, keyring);

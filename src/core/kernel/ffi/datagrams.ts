@@ -170,7 +170,7 @@ function send(fd: number, datagrams: readonly Datagram[]): void {
     headers.setUint32(i * headerBytes + 40, control?.length ?? 0, true);
   }
   // Each call ends at the first datagram that cannot be sent, so that one is skipped.
-  for (let sent = 0; sent < datagrams.length; ) {
+  for (let sent = 0; sent < datagrams.length;) {
     const count = native.sendmmsg(fd, buffers.address + sent * headerBytes, datagrams.length - sent, MSG_DONTWAIT);
     sent += Math.max(1, count);
   }

@@ -12,8 +12,8 @@ process.once("exit", () => {
  */
 export function watchReadable(fd: number, onReadable: () => void): Disposable {
   let scheduled = false;
-  // setImmediate, because promises resolved inside a native callback may stall until something else wakes the loop
-  // (seen on Node 26). It runs before the next poll, which is level-triggered.
+  // setImmediate, because promises resolved inside a native callback may stall until something else wakes the loop.
+  // It runs before the next poll, which is level-triggered.
   const handle = koffi.node.poll(fd, { readable: true }, () => {
     if (scheduled) return;
     scheduled = true;

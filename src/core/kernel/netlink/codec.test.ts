@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../../lib/base/errors.ts";
 import { parseCidr, parseIp, parseMac } from "../../../lib/base/ip.ts";
 import { decodeConnection } from "../conntrack/codec.ts";
@@ -128,13 +128,13 @@ test("a veth's peer and a vxlan's parameters nest", () => {
   assert.deepEqual(vxlan, { vni: 4097, portHostOrder: 4789, local, learning: false, proxy: true });
 });
 
-test("what is encoded decodes to the same", () => {
+test("what is encoded decodes to the same", async () => {
   const ip = fc.oneof(fc.ipV4(), fc.ipV6()).map(parseIp);
   const macs = fc
     .uint8Array({ minLength: 6, maxLength: 6 })
     .map((bytes) => parseMac([...bytes].map((b) => b.toString(16).padStart(2, "0")).join(":")));
   const index = fc.integer({ min: 1, max: 0x7fffffff });
-  fc.assert(
+  await fc.assert(
     fc.property(ip, macs, index, (vtep, lladdr, linkIndex) => {
       const entry = { kind: "fdb", linkIndex, mac: lladdr, vtep } as const;
       assert.deepEqual(decodeNeighbour(only(newNeighbour(entry).finish(1))), entry);
@@ -178,7 +178,7 @@ test("a refusal carries the kernel's words", () => {
   assert.deepEqual(decodeAcknowledgement(only(plain.finish(3))), { errno: 0, text: undefined });
 });
 
-test("any bytes decode or give a DecodeError", () => {
+test("any bytes decode or give a DecodeError", async () => {
   const decoders = [
     decodeLink,
     decodeAddress,
@@ -220,7 +220,7 @@ test("any bytes decode or give a DecodeError", () => {
     newAddress(3, parseCidr("fd00::2/64"), true),
     newNeighbour({ kind: "fdb", linkIndex: 4, mac, vtep: parseIp("fd00::9") }),
   ].map((builder) => Uint8Array.from(builder.finish(1)));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...seeds),
       fc.array(fc.tuple(fc.nat(200), fc.nat(255)), { maxLength: 6 }),
@@ -234,5 +234,5 @@ test("any bytes decode or give a DecodeError", () => {
     ),
     { numRuns: 2000 },
   );
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), attempt), { numRuns: 1000 });
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), attempt), { numRuns: 1000 });
 });

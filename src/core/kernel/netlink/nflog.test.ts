@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MessageBuilder } from "./codec.ts";
 import { decodeLoggedPackets } from "./nflog.ts";
 
@@ -36,9 +36,9 @@ test("the ports are found behind IPv4 options and IPv6 extension headers", () =>
   ]);
 });
 
-test("a damaged packet is left out, and does not hide the next one", () => {
+test("a damaged packet is left out, and does not hide the next one", async () => {
   const ping = logged(hex("4500001c 00000000 40010000 0a000001 0a000002 0800"));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(0x45, 0x4f, 0x60, 0), fc.uint8Array({ maxLength: 128, size: "max" }), (first, rest) => {
       const packets = decodeLoggedPackets(Buffer.concat([logged(Uint8Array.of(first, ...rest)), ping]));
       assert.equal(packets.at(-1)?.protocol, 1);

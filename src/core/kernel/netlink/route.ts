@@ -173,7 +173,7 @@ export function decodeRoute(message: NetlinkMessage): RouteRecord | undefined {
 function decodeNextHops(bytes: Uint8Array, addressBytes: number): readonly NextHop[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const hops: NextHop[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const left = bytes.length - at;
     const length = left < nextHopBytes ? 0 : view.getUint16(at, true);
     if (length < nextHopBytes || length > left) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../../lib/base/errors.ts";
 import { ipFromBytes, parseIp } from "../../../lib/base/ip.ts";
 import { Secret } from "../../../lib/base/secret.ts";
@@ -134,8 +134,8 @@ const anyPolicy: fc.Arbitrary<XfrmPolicy> = fc
   .record({ pair: anyPair, spi: u32, reqid: u32, mark: u32, portHostOrder: fc.integer({ min: 0, max: 0xffff }) })
   .map(({ pair: [source, destination], ...rest }) => ({ source, destination, ...rest }));
 
-test("what is written of a state is read again, and is the same as that state alone", () => {
-  fc.assert(
+test("what is written of a state is read again, and is the same as that state alone", async () => {
+  await fc.assert(
     fc.property(anyState, anyState, (one, other) => {
       const record = decodeState(messageOf(newState(one)));
       assert.ok(record !== undefined && isSameState(record, one));
@@ -160,8 +160,8 @@ test("what is written of a state is read again, and is the same as that state al
   );
 });
 
-test("what is written of a policy is read again", () => {
-  fc.assert(
+test("what is written of a policy is read again", async () => {
+  await fc.assert(
     fc.property(anyPolicy, (one) => {
       const { mark, ...rest } = one;
       const record = decodePolicy(messageOf(putPolicy(one)));
@@ -200,12 +200,12 @@ test("a state that differs in any byte that matters is not taken for ours", () =
   }
 });
 
-test("broken messages are refused, never misread or crashed on", () => {
+test("broken messages are refused, never misread or crashed on", async () => {
   const samples = [newState(state), putPolicy(policy), deleteState(state), deletePolicy(policy)].map((builder) =>
     builder.finish(1),
   );
   const decoders = [decodeState, decodePolicy, decodeStateId, decodePolicyEnds];
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...samples),
       fc.nat(),

@@ -13,7 +13,7 @@ export interface UserDataEntry {
  */
 export function decodeUserData(bytes: Uint8Array = new Uint8Array()): readonly UserDataEntry[] {
   const entries: UserDataEntry[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const type = bytes[at] ?? 0;
     const length = bytes[at + 1] ?? 0;
     const end = at + 2 + length;

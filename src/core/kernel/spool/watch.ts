@@ -63,7 +63,7 @@ export class FileWatch implements Disposable {
   #dispatch(events: DataView): void {
     // All of these writes have happened already, so one report for each file is enough.
     const written = new Set<number>();
-    for (let at = 0; at + headerBytes <= events.byteLength; ) {
+    for (let at = 0; at + headerBytes <= events.byteLength;) {
       const watch = events.getInt32(at, true);
       const mask = events.getUint32(at + 4, true);
       at += headerBytes + events.getUint32(at + 12, true);

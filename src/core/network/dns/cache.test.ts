@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import dnsPacket, { type Answer, type OptAnswer, type Packet } from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeQuery } from "../../../lib/wire/dns/mod.ts";
 import { AnswerCache } from "./cache.ts";
 
@@ -42,7 +42,7 @@ function openCache() {
   };
 }
 
-test("the same query in the same scope gets the last answer, counted down, within its TTL and 5 s", () => {
+test("the same query in the same scope gets the last answer, counted down, within its TTL and 5 s", async () => {
   const queries: readonly Packet[] = [
     plain,
     { ...plain, flags: recursive | dnsPacket.CHECKING_DISABLED },
@@ -83,7 +83,7 @@ test("the same query in the same scope gets the last answer, counted down, withi
       model.set(key, { atMs: time.ms, untilMs: time.ms + 1000 * Math.min(5, ...ttls), response });
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("errors, missing records and answers for one query only are not cached", () => {

@@ -229,7 +229,7 @@ test("one container's thousands of connections: its datagrams and other containe
     new Promise<string>((resolve, reject) => {
       const length = Buffer.of(query.length >> 8, query.length & 255);
       const socket = connect(calm.tcpPort, resolver, () => socket.end(Buffer.concat([length, query])));
-      socket.once("data", (bytes) => resolve(addressIn(bytes.subarray(2))));
+      socket.once("data", (bytes: Buffer) => resolve(addressIn(bytes.subarray(2))));
       socket.on("error", reject);
       socket.on("close", () => reject(new Error("no answer")));
     });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type ForwardChain,
   type ForwardStep,
@@ -74,9 +74,9 @@ test("planForwardRules() repeats our rules above those that a dockerd has left",
   assert.deepEqual(planForwardRules(chainOf(after), { isClosed: false }), []);
 });
 
-test("planForwardRules() settles any chain in one round, and lifts no rule that stood above ours", () => {
+test("planForwardRules() settles any chain in one round, and lifts no rule that stood above ours", async () => {
   const anyWords = fc.array(fc.constantFrom<string>(...ourKinds, "foreign"), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(anyWords, fc.boolean(), (kinds, isClosed) => {
       const words = kinds.map((kind, at) => (kind === "foreign" ? `foreign${at}` : kind));
       const chain = chainOf(words);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseCidr } from "../../../lib/base/ip.ts";
 import { type ConntrackMatch, type Netns, openFakeKernel } from "../../kernel/mod.ts";
 import type { ServicePort } from "../model.ts";
@@ -49,7 +49,7 @@ test("each port leads to the tasks that have it, after any history of tasks and 
     minLength: 10,
   });
 
-  const property = fc.asyncProperty(history, async (steps) => {
+  const property = fc.property(history, async (steps) => {
     let world = await open();
     world.sync();
     const running = new Map<number, { readonly serviceId: string; readonly ports: readonly ServicePort[] }>();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hasCode } from "../../../lib/base/errors.ts";
 import {
   type Cidr,
@@ -63,12 +63,12 @@ test("choosePool() works in IPv6 and keeps families apart", () => {
   );
 });
 
-test("choosePool() property: inside its pool, overlapping nothing, and the first such block", () => {
+test("choosePool() property: inside its pool, overlapping nothing, and the first such block", async () => {
   const anyCidr = fc
     .tuple(fc.integer({ min: 0, max: 0xffff }), fc.integer({ min: 16, max: 30 }))
     .map(([host, prefix]) => parseCidr(`10.1.${host >> 8}.${host & 0xff}/${prefix}`));
   const pools = [{ base: parseCidr("10.1.0.0/16"), size: 22 }];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyCidr, { maxLength: 40 }), (taken) => {
       const blocks = Array.from({ length: 64 }, (_, i): Cidr => ({ address: parseIp(`10.1.${i * 4}.0`), prefix: 22 }));
       const wanted = blocks.find((block) => !taken.some((cidr) => overlaps(block, cidr)));
@@ -116,10 +116,10 @@ test("chooseAddress() stays in the range, explicit addresses need not", () => {
   );
 });
 
-test("chooseAddress() property: the next free address in cyclic order, or exhausted exactly when none is", () => {
+test("chooseAddress() property: the next free address in cyclic order, or exhausted exactly when none is", async () => {
   const offsets = fc.uniqueArray(fc.integer({ min: 0, max: 63 }), { maxLength: 64 });
   const subnet = parseCidr("10.9.8.64/26");
-  fc.assert(
+  await fc.assert(
     fc.property(offsets, fc.option(fc.integer({ min: 0, max: 63 }), { nil: undefined }), (taken, last) => {
       const at = (i: number) => nthAddress(subnet, BigInt(i));
       const net = use("10.9.8.64/26", taken.map(at));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { formatCidr, type IpAddress, parseCidr } from "../../../lib/base/ip.ts";
 import type { Endpoint } from "../model.ts";
 import { testEndpoint, testNetwork, testRequest } from "../testing.ts";
@@ -10,8 +10,8 @@ import { TakenAddresses } from "./taken-addresses.ts";
 const subnet = parseCidr("10.5.0.0/27");
 const network = testNetwork("n", {}, formatCidr(subnet));
 
-test("whatever comes and goes, the lowest free address is given", () => {
-  fc.assert(
+test("whatever comes and goes, the lowest free address is given", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat({ max: 40 }), { maxLength: 80 }), (acts) => {
       const taken = new TakenAddresses();
       const held: Endpoint[] = [];

@@ -11,8 +11,7 @@ export type PortProtocol = "tcp" | "udp" | "sctp";
 export const portProtocols: readonly PortProtocol[] = ["tcp", "udp", "sctp"];
 
 export type Ports =
-  | { readonly protocol: PortProtocol; readonly first: number; readonly last: number }
-  | { readonly protocol: "icmp" };
+  { readonly protocol: PortProtocol; readonly first: number; readonly last: number } | { readonly protocol: "icmp" };
 
 /** The other end of a connection, as a rule names it. */
 export type RulePeer =

@@ -85,8 +85,7 @@ export type Party =
 
 /** The protocol of a connection, with the port at which its destination listens. */
 export type Target =
-  | { readonly protocol: PortProtocol; readonly port: number }
-  | { readonly protocol: "icmp" | "other" };
+  { readonly protocol: PortProtocol; readonly port: number } | { readonly protocol: "icmp" | "other" };
 
 /** The target of a flow. */
 export function targetOf({ protocol, port }: { readonly protocol: string; readonly port: number }): Target {

@@ -3,14 +3,14 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { mergeLines, writeHostsFile } from "./files.ts";
 
-test("mergeLines() changes our lines and no others, and doing it again changes nothing", () => {
+test("mergeLines() changes our lines and no others, and doing it again changes nothing", async () => {
   const ours = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d"));
   const theirs = fc.array(fc.constantFrom("x", "y", "z"));
   const text = (lines: readonly string[]) => `${lines.join("\n")}\n`;
-  fc.assert(
+  await fc.assert(
     fc.property(ours, ours, theirs, (before, after, own) => {
       const now = text([...own, ...before]);
       const merged = mergeLines({ now, before: text(before), text: text(after) });

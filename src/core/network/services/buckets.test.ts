@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type IpAddress, parseIp } from "../../../lib/base/ip.ts";
 import { affinityBuckets, assignBuckets, assignByHash } from "./buckets.ts";
 
@@ -9,8 +9,8 @@ const backends = fc.uniqueArray(fc.integer({ min: 1, max: 5000 }), { maxLength: 
 const sharesOf = (buckets: readonly IpAddress[]) =>
   [...Map.groupBy(buckets, (one) => one).values()].map((of) => of.length);
 
-test("every backend has one bucket", () => {
-  fc.assert(
+test("every backend has one bucket", async () => {
+  await fc.assert(
     fc.property(fc.array(backends, { minLength: 1, maxLength: 6 }), (rounds) => {
       let buckets: readonly IpAddress[] = [];
       for (const round of rounds) {
@@ -23,8 +23,8 @@ test("every backend has one bucket", () => {
   );
 });
 
-test("a backend that comes or goes touches no more buckets than it needs", () => {
-  fc.assert(
+test("a backend that comes or goes touches no more buckets than it needs", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 5000 }), { minLength: 20, maxLength: 60 }), (numbers) => {
       const all = numbers.map(address);
       const without = all.slice(1);

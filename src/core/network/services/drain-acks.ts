@@ -158,7 +158,7 @@ export class DrainAcks {
     // Other parts of this process learn of the change in this same turn.
     await new Promise(setImmediate);
     // Changes that arrived meanwhile are announced too, when they are in force.
-    for (let published = -1; published !== network.draining.size; ) {
+    for (let published = -1; published !== network.draining.size;) {
       published = network.draining.size;
       await inForce(networkId);
     }

@@ -114,7 +114,7 @@ class Reader {
   /** Returns up to this many bytes without consuming them. */
   async peek(length: number): Promise<Buffer> {
     const chunks = [this.#buffered];
-    for (let bytes = this.#buffered.length; bytes < length; ) {
+    for (let bytes = this.#buffered.length; bytes < length;) {
       const next = await this.#source.next();
       if (next.done === true) break;
       chunks.push(Buffer.from(next.value));

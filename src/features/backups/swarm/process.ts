@@ -99,7 +99,7 @@ async function stop(child: ChildProcess, closed: Promise<unknown>, clock: Clock)
 
 async function untilStalled({ pid }: ChildProcess, { clock, stallTimeoutMs }: Run, signal: AbortSignal): Promise<void> {
   const checks = 4;
-  for (let [mark, idle] = [0, 0]; idle < checks; ) {
+  for (let [mark, idle] = [0, 0]; idle < checks;) {
     await clock.sleep(stallTimeoutMs / checks, signal);
     // Without the kernel's accounting, no stall is detected.
     const bytes = await transferredBytes(pid).catch(() => undefined);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Catalogue, RecordsEntry, VolumeEntry } from "./catalogue.ts";
 import { planExpiry } from "./retention.ts";
 import type { Snapshot } from "./snapshot-list.ts";
@@ -79,7 +79,7 @@ const saves = fc.array(
 const days = fc.integer({ min: 1, max: 20 });
 const runs = { numRuns: 100, seed: 1 };
 
-test("the newest 24 snapshots and the last of each day stay, with those that were saved at the same moment", () => {
+test("the newest 24 snapshots and the last of each day stay, with those that were saved at the same moment", async () => {
   const property = fc.property(saves.map(storageOf), days, (before, keepDays) => {
     const after = prune(before, keepDays);
     const [all, left] = [restorable(before), restorable(after)];
@@ -101,20 +101,20 @@ test("the newest 24 snapshots and the last of each day stay, with those that wer
     );
     assert.equal([...after.stored.values()].flat().length, left.length);
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
-test("a prune that is interrupted at any point and repeated leaves the same snapshots", () => {
+test("a prune that is interrupted at any point and repeated leaves the same snapshots", async () => {
   const property = fc.property(saves.map(storageOf), days, (before, keepDays) => {
     const idsIn = (storage: Storage) => restorable(storage).map(({ snapshotId }) => snapshotId);
     const expected = idsIn(prune(before, keepDays));
     for (let limit = 0; limit <= 2 * (before.volumes.length - expected.length); limit++)
       assert.deepEqual(idsIn(prune(prune(before, keepDays, limit), keepDays)), expected);
   });
-  fc.assert(property, { ...runs, numRuns: 15 });
+  await fc.assert(property, { ...runs, numRuns: 15 });
 });
 
-test("nothing of a repository that could not be listed expires, nor what was saved with it", () => {
+test("nothing of a repository that could not be listed expires, nor what was saved with it", async () => {
   const property = fc.property(saves.map(storageOf), days, (before, keepDays) => {
     const listed = new Map([...before.stored].filter(([name]) => name !== "wal"));
     const after = prune({ ...before, stored: listed }, keepDays);
@@ -122,7 +122,7 @@ test("nothing of a repository that could not be listed expires, nor what was sav
     const withWal = new Set(before.volumes.flatMap(({ name, entryId }) => (name === "wal" ? entryId : [])));
     for (const entry of restorable(before)) if (withWal.has(entry.entryId)) assert.ok(left.includes(entry));
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
 test("the last snapshot before a restore stays as long as its day does", () => {

@@ -79,7 +79,7 @@ async function findLargest(
   const search = new SizeSearch();
   search.add(allLost, [], []);
 
-  for (const endsAt = clock.now() + searchMs; clock.now() < endsAt; ) {
+  for (const endsAt = clock.now() + searchMs; clock.now() < endsAt;) {
     const sizes = search.sizes(large.bytes);
     const counts = await sendSeries(openEcho, { sizes, effort, clock }, signal);
     const answered = counts.filter((count) => count.answered > 0).map(({ bytes }) => bytes);

@@ -40,7 +40,7 @@ export function runCommand({ folder, socket }: AdminSocket, command: string, sig
     connection.setTimeout(responseTimeoutMs, () =>
       connection.destroy(new Error(`HAProxy is not responding on ${socket}`)),
     );
-    connection.on("data", (chunk) => chunks.push(chunk));
+    connection.on("data", (chunk: Buffer) => chunks.push(chunk));
     connection.on("error", reject);
     connection.on("close", () => resolve(Buffer.concat(chunks).toString("utf8")));
     connection.end(`${command}\n`);

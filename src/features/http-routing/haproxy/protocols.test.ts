@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
+import { connect as connectHttp2, createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, connect } from "node:net";
 import { Duplex, PassThrough } from "node:stream";
 import { buffer } from "node:stream/consumers";
@@ -68,7 +68,7 @@ test("a websocket lives through changes, a restart of HAProxy, and the end of it
 test("streams both ways at once with trailers, as gRPC needs them", { skip: hasNoHaproxy }, async () => {
   await using stack = new AsyncDisposableStack();
   const proxy = stack.use(await startTestProxy());
-  const server = createHttp2Server().on("stream", (stream, headers) => {
+  const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream, headers) => {
     stream.respond({ ":status": 200, "x-method": String(headers[":path"]) }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
     stream.on("data", (chunk: Buffer) => stream.write(`got ${String(chunk)}`));
@@ -153,6 +153,7 @@ test("an upload over HTTP/2 may send a megabyte in one round trip", { skip: hasN
 
   // Once it is unpiped, the client gets no further permission to send.
   const toProxy = stack.adopt(connect(proxy.port, "127.0.0.1"), (socket) => void socket.destroy());
+  // @ts-expect-error Node also joins its own streams, but its types name only those of the web.
   const relay = Duplex.from({ writable: toProxy, readable: toProxy.pipe(new PassThrough()) });
   const session = connectHttp2("http://a.example", { createConnection: () => relay }).on("error", () => {});
   stack.defer(() => void session.destroy());

@@ -43,8 +43,7 @@ interface Drop {
 }
 
 export type ProbeResult =
-  | { readonly kind: "works" | "unknown" }
-  | { readonly kind: "fails" | "loops"; readonly reason: string };
+  { readonly kind: "works" | "unknown" } | { readonly kind: "fails" | "loops"; readonly reason: string };
 
 export const unknownHealth: RouteHealth = { usualGood: 0, steadiness: 0, suspicion: 0, redirects: 0 };
 

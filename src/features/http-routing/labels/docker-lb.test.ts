@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readDockerLb } from "./docker-lb.ts";
 import type { ServiceFacts } from "./target.ts";
 import { readWeftLabels } from "./weft.ts";
@@ -116,12 +116,12 @@ test("a label that cannot be followed keeps its route from being served, and is 
   }
 });
 
-test("any text gives an entry that HAProxy can read, or a reason", () => {
+test("any text gives an entry that HAProxy can read, or a reason", async () => {
   const text = fc.oneof(fc.string(), fc.constantFrom("münchen.example", "\u0000", "/x", "80", "true", "*.a", "a b"));
   const names = ["hosts", "port", "network", "context_root", "sticky_session_cookie", "fail_timeout", "max_fails"];
   const address = fc.tuple(fc.constantFrom("http://a.example", "https://"), text).map((parts) => parts.join(""));
   const redirects = fc.tuple(address, address).map((parts) => parts.join());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(fc.constantFrom(...names), text), redirects, (labels, redirect) => {
       const {
         entries,

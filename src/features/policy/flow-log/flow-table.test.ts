@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FlowTable, fitFlows } from "./flow-table.ts";
 import type { Flow } from "./model.ts";
 import { flow } from "./testing.ts";
@@ -70,7 +70,7 @@ test("clients from many addresses become one row for the port that they call", (
   );
 });
 
-test("any flows fit the limits, and no connection is lost from the sum", () => {
+test("any flows fit the limits, and no connection is lost from the sum", async () => {
   const anyFlow = fc
     .record({
       from: fc.nat(200),
@@ -79,7 +79,7 @@ test("any flows fit the limits, and no connection is lost from the sum", () => {
       side: fc.constantFrom("to", "from", "clients"),
     })
     .map(({ from, ...rest }) => flow(`s${from}`, "db", rest));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(anyFlow, { maxLength: 500, size: "max" }),
       fc.integer({ min: 20, max: 300 }),

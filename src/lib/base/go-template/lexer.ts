@@ -31,7 +31,7 @@ const trimmed = " \t\r\n";
 /** @throws {TemplateProblem} */
 export function tokensOf(source: string): readonly Token[] {
   const tokens: Token[] = [];
-  for (let at = 0; at < source.length; ) {
+  for (let at = 0; at < source.length;) {
     const found = source.indexOf("{{", at);
     const start = found < 0 ? source.length : found;
     const open = matchAt(opening, source, start) ?? "";
@@ -51,7 +51,7 @@ export function tokensOf(source: string): readonly Token[] {
 /** Adds the tokens of an action, and returns the offset after its `}}`. */
 function readAction(source: string, start: number, tokens: Token[]): number {
   tokens.push({ kind: "sign", text: "{{", offset: start });
-  for (let at = start; ; ) {
+  for (let at = start; ;) {
     const close = matchAt(closing, source, at);
     if (close !== undefined) {
       tokens.push({ kind: "sign", text: "}}", offset: at });

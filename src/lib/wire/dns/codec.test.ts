@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import dnsPacket, { type DecodedPacket, type RecordType } from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/errors.ts";
 import { type IpAddress, ipFromBytes, parseIp } from "../../base/ip.ts";
 import {
@@ -50,9 +50,9 @@ test("an A answer, byte for byte", () => {
   );
 });
 
-test("decodeQuery() reads what dns-packet writes", () => {
+test("decodeQuery() reads what dns-packet writes", async () => {
   const edns = fc.option(fc.integer({ min: 1, max: 65535 }), { nil: undefined });
-  fc.assert(
+  await fc.assert(
     fc.property(
       hostName,
       fc.constantFrom<RecordType>("A", "AAAA", "PTR", "MX", "TXT"),
@@ -89,8 +89,8 @@ test("decodeQuery() reads what dns-packet writes", () => {
   );
 });
 
-test("dns-packet reads what encodeAddresses() writes", () => {
-  fc.assert(
+test("dns-packet reads what encodeAddresses() writes", async () => {
+  await fc.assert(
     fc.property(hostName, fc.array(ipv4, { maxLength: 20 }), fc.array(ipv6, { maxLength: 20 }), (name, v4, v6) => {
       for (const [family, addresses] of [
         [4, v4],
@@ -119,8 +119,8 @@ test("dns-packet reads what encodeAddresses() writes", () => {
   );
 });
 
-test("dns-packet reads what encodePointer() writes", () => {
-  fc.assert(
+test("dns-packet reads what encodePointer() writes", async () => {
+  await fc.assert(
     fc.property(hostName, (target) => {
       const query = decodeQuery(packet("5.1.0.10.in-addr.arpa", "PTR"));
       const decoded = dnsPacket.decode(Buffer.from(encodePointer(query, { target, ttlSeconds }, 512))) as DecodedPacket;
@@ -136,14 +136,14 @@ test("dns-packet reads what encodePointer() writes", () => {
   }
 });
 
-test("dns-packet reads what encodeServices() writes, whole or cut", () => {
+test("dns-packet reads what encodeServices() writes, whole or cut", async () => {
   const target = fc.record({
     name: hostName,
     port: fc.integer({ min: 1, max: 65535 }),
     addresses: fc.array(fc.oneof(ipv4, ipv6), { maxLength: 2 }),
   });
   const limit = fc.integer({ min: 300, max: 65535 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(target, { maxLength: 20 }), limit, (targets, limitBytes) => {
       const bytes = encodeServices(decodeQuery(packet("_http._tcp.web", "SRV")), { targets, ttlSeconds }, limitBytes);
       assert.ok(bytes.length <= limitBytes);
@@ -220,7 +220,7 @@ test("messages that are no standard query", () => {
   assert.deepEqual(unanswerable(new Uint8Array(11)), { kind: "ignore" });
 });
 
-test("decodeQuery() of changed, cut and random bytes: a query or a DecodeError, and then never another name than dns-packet's", () => {
+test("decodeQuery() of changed, cut and random bytes: a query or a DecodeError, and then never another name than dns-packet's", async () => {
   const mutated = fc
     .tuple(hostName, fc.array(fc.tuple(fc.nat(200), fc.integer({ min: 0, max: 255 })), { maxLength: 6 }), fc.nat(200))
     .map(([name, changes, cut]) => {
@@ -228,7 +228,7 @@ test("decodeQuery() of changed, cut and random bytes: a query or a DecodeError, 
       for (const [offset, value] of changes) if (offset < bytes.length) bytes[offset] = value;
       return bytes.subarray(0, Math.max(0, bytes.length - (cut > 100 ? cut - 100 : 0)));
     });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 600 })), (bytes) => {
       try {
         const query = decodeQuery(bytes);
@@ -273,9 +273,9 @@ test("addressOfReverseName()", () => {
   }
 });
 
-test("frames survive any cutting of the stream", () => {
+test("frames survive any cutting of the stream", async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.integer({ min: 1, max: 50 }), (sent, step) => {
       const stream = Buffer.concat(sent.map(frame));
       const decoder = new FrameDecoder();

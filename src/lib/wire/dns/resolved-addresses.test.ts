@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import dnsPacket from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeQuery } from "./codec.ts";
 import { resolvedAddresses } from "./resolved-addresses.ts";
 
@@ -35,9 +35,9 @@ test("compressed names are followed, and a loop of pointers is malformed", () =>
   assert.equal(resolvedAddresses(query, withPointer(query.questionEnd)), undefined);
 });
 
-test("a damaged answer does not throw", () => {
+test("a damaged answer does not throw", async () => {
   const position = fc.nat(aliased.length - 1);
-  fc.assert(
+  await fc.assert(
     fc.property(position, fc.nat(255), position, (at, byte, length) => {
       const damaged = Uint8Array.from(aliased).with(at, byte);
       assert.doesNotThrow(() => [damaged, damaged.subarray(0, length)].map((bytes) => resolvedAddresses(query, bytes)));

@@ -15,10 +15,7 @@ export interface Hijacked {
   end(): void;
 }
 
-/**
- * Answers an upgrade request and takes over its connection. `head` is the start of stdin, and must not contain bytes of
- * the request's body (see `readUpgradeBody`).
- */
+/** Answers an upgrade request and takes over its connection. The request's body must have been read. */
 export function acceptHijack(
   request: IncomingMessage,
   socket: Duplex,
@@ -63,82 +60,6 @@ function closeWhenIdle(socket: Duplex): void {
     timer = closeLater();
   });
   socket.resume();
-}
-
-/**
- * Reads the JSON body of an upgrade request. Node 20 to 24 deliver it in `head` and on the socket, Node 26 on the
- * request stream. The rest of `head` is stdin.
- */
-export async function readUpgradeBody(
-  request: IncomingMessage,
-  socket: Duplex,
-  head: Buffer,
-): Promise<{ readonly body: Buffer; readonly rest: Buffer }> {
-  const length = Number(request.headers["content-length"] ?? "0");
-  if (request.headers["transfer-encoding"] !== undefined) return readChunked(socket, head);
-  if (length === 0) return { body: Buffer.alloc(0), rest: head };
-  return collect(socket, head, (bytes) =>
-    bytes.length >= length ? { body: bytes.subarray(0, length), rest: bytes.subarray(length) } : undefined,
-  );
-}
-
-const maximumBodyBytes = 1024 * 1024;
-
-function readChunked(socket: Duplex, head: Buffer): Promise<{ readonly body: Buffer; readonly rest: Buffer }> {
-  return collect(socket, head, decodeChunked);
-}
-
-/** Decodes a chunked body (RFC 9112 s7.1) and skips its trailers; undefined if it is incomplete. */
-export function decodeChunked(bytes: Buffer): { readonly body: Buffer; readonly rest: Buffer } | undefined {
-  const parts: Buffer[] = [];
-  let at = 0;
-  for (;;) {
-    const lineEnd = bytes.indexOf("\r\n", at);
-    if (lineEnd < 0) return undefined;
-    const [, digits] = /^([\da-f]{1,16})[ \t]*(?:;|$)/i.exec(bytes.toString("latin1", at, lineEnd)) ?? [];
-    if (digits === undefined) throw new SyntaxError("invalid chunk size in request body");
-    const size = Number.parseInt(digits, 16);
-    if (size === 0) {
-      const bodyEnd = bytes.indexOf("\r\n\r\n", lineEnd);
-      return bodyEnd < 0 ? undefined : { body: Buffer.concat(parts), rest: bytes.subarray(bodyEnd + 4) };
-    }
-    const [start, end] = [lineEnd + 2, lineEnd + 2 + size];
-    if (bytes.length < end + 2) return undefined;
-    // compat: Go's words
-    if (bytes.toString("latin1", end, end + 2) !== "\r\n") throw new SyntaxError("malformed chunked encoding");
-    parts.push(bytes.subarray(start, end));
-    at = end + 2;
-  }
-}
-
-async function collect<T>(socket: Duplex, head: Buffer, take: (bytes: Buffer) => T | undefined): Promise<T> {
-  let bytes = head;
-  for (;;) {
-    const taken = take(bytes);
-    if (taken !== undefined) return taken;
-    if (bytes.length > maximumBodyBytes) throw new SyntaxError("request body too large");
-    bytes = Buffer.concat([bytes, await nextChunk(socket)]);
-  }
-}
-
-function nextChunk(socket: Duplex): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    const settle = (act: () => void) => {
-      socket.off("readable", onReadable);
-      socket.off("end", onGone);
-      socket.off("close", onGone);
-      act();
-    };
-    const onGone = () => settle(() => reject(new SyntaxError("got EOF while reading request body")));
-    const onReadable = () => {
-      const chunk = socket.read() as Buffer | null;
-      if (chunk !== null) settle(() => resolve(chunk));
-    };
-    socket.on("readable", onReadable);
-    socket.once("end", onGone);
-    socket.once("close", onGone);
-    onReadable();
-  });
 }
 
 /** Answers an upgrade request with an ordinary response and closes the connection. */

@@ -4,4 +4,4 @@
  */
 export { encodeFrame, encodeFrameHeader, type FrameStream } from "./frames.ts";
 export { openFront } from "./front.ts";
-export { acceptHijack, type Hijacked, readUpgradeBody, refuseHijack } from "./hijack.ts";
+export { acceptHijack, type Hijacked, refuseHijack } from "./hijack.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/errors.ts";
 import { seededRandom } from "../../base/random.ts";
 import { compress, decompress } from "./codec.ts";
@@ -13,8 +13,8 @@ test("compress() gives the reference vector", () => {
   assert.deepEqual(Buffer.from(decompress(Buffer.from("00c3081c48b0a0c1810101", "hex"), cap)), input);
 });
 
-test("bytes survive, through full tables and clear codes", () => {
-  fc.assert(
+test("bytes survive, through full tables and clear codes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 3000, size: "max" }), (bytes) => {
       assert.deepEqual(Buffer.from(decompress(compress(bytes), cap)), Buffer.from(bytes));
     }),
@@ -28,12 +28,12 @@ test("bytes survive, through full tables and clear codes", () => {
   assert.ok(compress(text).length < text.length / 2);
 });
 
-test("decompress() is total and keeps to its cap", () => {
+test("decompress() is total and keeps to its cap", async () => {
   assert.throws(() => decompress(compress(new Uint8Array(5000)), 4999), DecodeError);
   assert.equal(decompress(compress(new Uint8Array(5000)), 5000).length, 5000);
   assert.throws(() => decompress(Uint8Array.of(0, 3), cap), /no end code/);
   const valid = compress(Buffer.from("the quick brown fox the quick brown fox".repeat(40)));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(valid.length - 1), fc.nat(255), fc.nat(valid.length), (at, byte, end) => {
       const mutated = Uint8Array.from(valid);
       mutated[at] = byte;

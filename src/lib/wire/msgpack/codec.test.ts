@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "../../base/errors.ts";
 import { encode, MsgpackReader, type RawValue, TruncatedError, type Value } from "./codec.ts";
 
@@ -33,7 +33,7 @@ test("the reader takes what either codec in the field writes", () => {
   assert.deepEqual(new MsgpackReader(Uint8Array.of(0xc0)).struct("nil"), new Map());
 });
 
-test("values survive the wire", () => {
+test("values survive the wire", async () => {
   const leaf = fc.oneof(
     fc.constant(null),
     fc.boolean(),
@@ -49,7 +49,7 @@ test("values survive the wire", () => {
       fc.dictionary(fc.string({ maxLength: 40 }), tie("value"), { maxKeys: 20 }),
     ),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(value, (v) => {
       const reader = new MsgpackReader(encode(v));
       assert.deepEqual(reader.value("v"), expected(v));
@@ -59,12 +59,12 @@ test("values survive the wire", () => {
   );
 });
 
-test("reading is total", () => {
+test("reading is total", async () => {
   assert.throws(() => read("c1"), DecodeError);
   assert.throws(() => read("ddffffffff"), TruncatedError);
   assert.throws(() => read("81".repeat(20)), DecodeError);
   assert.throws(() => read("81a1ffc0"), /UTF-8/);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
       try {
         new MsgpackReader(bytes).value("fuzz");

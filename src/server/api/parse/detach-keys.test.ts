@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { KeyWatch, parseDetachKeys } from "./detach-keys.ts";
 
 test("detach keys are letters and control characters by name", () => {
@@ -9,9 +9,9 @@ test("detach keys are letters and control characters by name", () => {
   for (const text of ["ctrl-", "bogus", "ctrl-p,", "a,,b", "ctrl-1"]) assert.equal(parseDetachKeys(text), undefined);
 });
 
-test("the sequence is found however the input is cut, and nothing before it is lost", () => {
+test("the sequence is found however the input is cut, and nothing before it is lost", async () => {
   const alphabet = fc.constantFrom(16, 17, 97);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(alphabet)), (chunks) => {
       const watch = new KeyWatch([16, 17]);
       const whole = String.fromCharCode(...chunks.flat());

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { create, equals } from "@bufbuild/protobuf";
 import { type Timestamp, timestampFromDate } from "@bufbuild/protobuf/wkt";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   ConfigSchema,
   type Endpoint,
@@ -211,8 +211,8 @@ const service = fc
   )
   .map(([TaskTemplate, rest]) => ({ ...rest, TaskTemplate }));
 
-test("what is shown of a service can be sent back as it is", () => {
-  fc.assert(
+test("what is shown of a service can be sent back as it is", async () => {
+  await fc.assert(
     fc.property(service, (json) => {
       const spec = parseServiceSpec(json);
       const shown = plain(serviceSpecJson(spec));

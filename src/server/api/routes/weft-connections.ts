@@ -1,4 +1,4 @@
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import { closeAfterGoAway } from "../../../lib/base/http2-guards.ts";
 import type { Accept, Call, Route } from "../call.ts";
 import { multiplexHeaders, multiplexOptions, multiplexWindowBytes } from "../contract/mod.ts";
@@ -25,7 +25,7 @@ async function multiplex(call: Call, _modules: ApiModules, accept: Accept): Prom
   server.on("session", (session) => session.setLocalWindowSize(multiplexWindowBytes));
   server.on("session", (session) => closeAfterGoAway(session, connection.stream));
   server.on("sessionError", () => connection.stream.destroy());
-  server.on("stream", (stream, { ":method": method }) => {
+  server.on("stream", (stream: ServerHttp2Stream, { ":method": method }) => {
     stream.on("error", () => stream.destroy());
     if (stream.destroyed || stream.closed) return;
     if (method !== "CONNECT") {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MemoryStore } from "../../../lib/store/mod.ts";
 import { EndpointSpec_ResolutionMode, ServiceSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { PortConfig_PublishMode, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
@@ -229,7 +229,7 @@ describe("Allocator", () => {
       { weight: 1, arbitrary: fc.record({ kind: fc.constant("restart" as const) }) },
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
         const store = new MemoryStore();
         let swarm = await Swarm.open(store);
         await swarm.network("net", { ipam: { configs: [{ subnet: "10.9.0.0/28" }] } });

@@ -194,7 +194,7 @@ export class Control {
     relock?: Relock,
   ): Promise<void> {
     checkClusterSpec(spec);
-    for (let isWritten = false; !isWritten; ) {
+    for (let isWritten = false; !isWritten;) {
       checkVersion(this.cluster(), version);
       const plannedFor = this.cluster().rootCa;
       const rootCa = await this.#manager.term.planRootCa(spec);

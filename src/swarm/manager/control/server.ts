@@ -361,12 +361,11 @@ function refusalOf(url: string, caller: Caller, records: CallerRecords): Connect
   }
 }
 
-/** Answers without a body, and does not read the rest of the request. */
+/** Answers without a body. Node resets the unread request afterwards; a reset from here could overtake the answer. */
 function refuse({ stream }: Http2ServerResponse, { code, rawMessage }: ConnectError): void {
   stream.on("error", () => {});
   const status = { "grpc-status": String(code), "grpc-message": encodeURIComponent(rawMessage) };
   stream.respond({ ":status": 200, "content-type": "application/grpc", ...status }, { endStream: true });
-  if (!stream.readableEnded) stream.close(http2.NGHTTP2_NO_ERROR);
 }
 
 function secretsOf(credentials: NodeCredentials) {

@@ -29,7 +29,7 @@ function setUp(watches: Readonly<Record<string, Watch>>) {
       readonly refusing?: readonly string[];
     } = {},
   ) => {
-    for (const end = now + ms; now < end; ) {
+    for (const end = now + ms; now < end;) {
       now += tickMs;
       if (now % 500 === 0) for (const id of options.heartbeat ?? []) liveness.heartbeat(id, watches[id] as Watch);
       for (const id of options.answering ?? []) liveness.probed(id, "listening");

@@ -34,8 +34,7 @@ interface LivenessPolicy {
 
 /** How a node is watched: with its host, or only by its heartbeats. */
 export type Watch =
-  | { readonly kind: "host"; readonly policy: LivenessPolicy }
-  | { readonly kind: "grace"; readonly graceMs: number };
+  { readonly kind: "host"; readonly policy: LivenessPolicy } | { readonly kind: "grace"; readonly graceMs: number };
 
 interface Watched {
   /** For a fast link. */

@@ -38,7 +38,7 @@ export function giveUpUnlessLocked(
     if (!(await isLocked(address)) || signal.aborted) return;
     onLocked();
     const since = clock.now();
-    for (let seenAt = since; clock.now() < Math.min(since + unlockMs, seenAt + silenceMs); ) {
+    for (let seenAt = since; clock.now() < Math.min(since + unlockMs, seenAt + silenceMs);) {
       await clock.sleep(checkIntervalMs, signal);
       if (await isLocked(address)) seenAt = clock.now();
     }

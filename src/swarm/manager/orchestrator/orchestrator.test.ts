@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import {
@@ -186,7 +186,7 @@ test("a very large service is made, updated and removed in writes that a store t
 });
 
 test("whatever happens to a service, it becomes what was requested", async () => {
-  const run = fc.asyncProperty(runArbitrary, async (run) => {
+  const run = fc.property(runArbitrary, async (run) => {
     const world = await ServiceWorld.open({ nodes: nodeIds.length });
     const { parallelism, order, delayMs } = run;
     const update = updateConfig({ parallelism, order, delayMs, failureAction: UpdateConfig_FailureAction.CONTINUE });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Node, NodeSchema, ServiceSchema, type Task, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState, UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
@@ -96,7 +96,7 @@ test("a service in an update, a job or one on each node is left alone", () => {
   assert.equal(rebalanceBlocker(global), "it is not a replicated service");
 });
 
-test("each move makes the spread more even and goes where the task may run; there is a last one", () => {
+test("each move makes the spread more even and goes where the task may run; there is a last one", async () => {
   const count = 5;
   const arbitrary = fc.record({
     places: fc.array(fc.nat(count - 1), { maxLength: 14 }),
@@ -107,7 +107,7 @@ test("each move makes the spread more even and goes where the task may run; ther
     maxReplicas: fc.nat(4),
     memory: fc.constantFrom(0n, 200n, 400n),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(arbitrary, ({ places, constraint, ...rest }) => {
       const want: Want = constraint === undefined ? rest : { ...rest, constraint };
       const tasks = tasksOn(places, want);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Gossip, TableEvent } from "../../../core/gossip/mod.ts";
 import type { RemoteName, ServicePort } from "../../../core/network/mod.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
@@ -41,7 +41,7 @@ const range = udpPorts(10_000, (index) => [10_000 + index, 20_000 + index]);
 const shortForm = (name: RemoteName) => encodeName(name, { hasRuns: true });
 const decode = (bytes: Uint8Array) => decodeName("e1", fromBinary(EndpointRecordSchema, bytes));
 
-test("any list of ports survives its runs", () => {
+test("any list of ports survives its runs", async () => {
   const number = fc.oneof(fc.integer({ min: 0, max: 30 }), fc.integer({ min: 0, max: 65_535 }));
   const port = fc.record(
     {
@@ -62,7 +62,7 @@ test("any list of ports survives its runs", () => {
     assert.deepEqual(texts(decoded.ingressPorts).sort(), texts(ingressPorts).sort());
     assert.deepEqual(texts(decoded.ports).sort(), texts(ports).sort());
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  await fc.assert(property, { seed: 1, numRuns: 50 });
 });
 
 test("evenly spaced ports take a few bytes in any order, and their tasks share one list", () => {

@@ -42,7 +42,7 @@ async function open({ find = () => ({}), exchange = async function* () {} }: Han
     streams: nodeClient(Heartbeats, manager.channel),
     /** Resolves when a count has not changed during many round trips. */
     async untilSteady(count: () => number) {
-      for (let before = -1; before !== count(); ) {
+      for (let before = -1; before !== count();) {
         before = count();
         for (let trip = 0; trip < 10; trip++) await policy.waitForRules({}, signal, { timeoutMs: 60_000 });
       }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { aesSeal, MemoryStore } from "../../../lib/store/mod.ts";
 import { type Service, ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
@@ -37,7 +37,7 @@ describe("a draft's claims", () => {
       }
     }
 
-    const property = fc.asyncProperty(batches, async (all) => {
+    const property = fc.property(batches, async (all) => {
       const objects = await open();
       for (const batch of all) {
         const writes = batch.map((edits) =>

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ipFromBigInt, parseIp } from "../../../lib/base/ip.ts";
 import { AnnotationsSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import {
@@ -38,7 +38,7 @@ describe("fixed addresses", () => {
     for (const [text, message] of cases) assert.throws(() => list(text), message);
   });
 
-  it("are kept as they are in what no client sees", () => {
+  it("are kept as they are in what no client sees", async () => {
     const addresses = fc.uniqueArray(
       fc.nat(0xffff_ffff).map((value) => ipFromBigInt(BigInt(value), 4)),
       {
@@ -54,7 +54,7 @@ describe("fixed addresses", () => {
       },
       { noNullPrototype: true },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fixed), (all) => {
         assert.deepEqual(fixedAddressesOf(annotations(all)), all);
       }),

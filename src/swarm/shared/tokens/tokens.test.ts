@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hasCode } from "../../../lib/base/errors.ts";
 import { seededRandom } from "../../../lib/base/random.ts";
 import { Secret } from "../../../lib/base/secret.ts";
@@ -29,8 +29,8 @@ describe("join tokens", () => {
     assert.ok(isRoot(pem, rootDigestOf(new Secret(text))));
   });
 
-  it("round-trip for any root, and are equal only to themselves", () => {
-    fc.assert(
+  it("round-trip for any root, and are equal only to themselves", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), (root, seed) => {
         const token = newJoinToken(root, seededRandom(seed));
         assert.ok(isRoot(root, rootDigestOf(token)));
@@ -41,9 +41,9 @@ describe("join tokens", () => {
     );
   });
 
-  it("with any byte changed are refused in Docker's words or name another root, and never throw anything else", () => {
+  it("with any byte changed are refused in Docker's words or name another root, and never throw anything else", async () => {
     const good = newJoinToken(pem, seededRandom(2)).reveal();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(good.length), fc.string({ unit: "binary", maxLength: 3 }), fc.nat(3), (at, insert, cut) => {
         const text = good.slice(0, at) + insert + good.slice(at + cut);
         try {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { create } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Command } from "../../../../src/clients/cli/command.ts";
 import { home } from "../../../../src/lib/base/installation.ts";
 import { migrateLabels, migrateNetworkOptions } from "../../../../src/lib/base/labels/migration.ts";
@@ -320,17 +320,19 @@ const amounts = [
 const separators = fc.constantFrom(",", ", ", " ", "\n", " - ");
 
 /** The usual spellings of this label and of all others, and joined ones in any case. */
-function textsFor(name: string, label: Label): readonly string[] {
+async function textsFor(name: string, label: Label): Promise<readonly string[]> {
   const own = [...spellingsOfLabel(name, label).flat(), ...label.examples];
   const plain = [...own, ...[...truthValues, minutes, days, port].flat(), ...words, ...amounts];
   const cased = fc.mixedCase(fc.constantFrom(...own, ...words));
   const joined = fc.tuple(fc.constantFrom(...own), separators, fc.constantFrom(...own, "")).map((all) => all.join(""));
-  return [...new Set([...plain, ...fc.sample(fc.oneof(cased, joined), { seed: 172, numRuns: 60 })])];
+  return [...new Set([...plain, ...(await fc.sample(fc.oneof(cased, joined), { seed: 172, numRuns: 60 }))])];
 }
 
-const labelCases = Object.entries<Label>(before.labelTable).flatMap(([name, label]) =>
-  label.on.flatMap((object) => textsFor(name, label).map((text) => ({ name, object, text }))),
-);
+const labelCases: { name: string; object: LabelledObject; text: string }[] = [];
+for (const [name, label] of Object.entries<Label>(before.labelTable)) {
+  const texts = await textsFor(name, label);
+  labelCases.push(...label.on.flatMap((object) => texts.map((text) => ({ name, object, text }))));
+}
 
 /** Describes a label's effect in a release, and whether a wrong value stops a route or a request. */
 function meaningIn(release: Release, labels: Labels, { name, object }: { name: string; object: LabelledObject }) {

@@ -38,7 +38,8 @@ for (const kind of ["consul", "etcd-v2", "etcd-v3"] as const) {
       const spies = hosts.map(({ addresses }) => t.mock.method(addresses, "free"));
       await checkAll();
       const freed = spies.flatMap(({ mock }) => mock.calls.flatMap((call) => call.arguments[1]));
-      assert.deepEqual(freed.sort(), held.map(({ addresses }) => addresses[0]?.address).sort());
+      const expected = held.map(({ addresses }) => String(addresses[0]?.address));
+      assert.deepEqual(freed.sort(), expected.sort());
     });
 
     await t.test("the VXLAN IDs and subnets of networks that it was removing", async (t) => {

@@ -43,7 +43,7 @@ function say(address: string, bytes: Uint8Array, options: { readonly isOpen?: bo
   return new Promise((resolve) => {
     const got: Buffer[] = [];
     const socket = connect(port, address, () => (options.isOpen ? socket.write(bytes) : socket.end(bytes)));
-    socket.on("data", (chunk) => got.push(chunk));
+    socket.on("data", (chunk: Buffer) => got.push(chunk));
     socket.on("error", () => {});
     socket.on("close", () => resolve(Buffer.concat(got)));
     socket.setTimeout(3000, () => socket.destroy());

@@ -22,7 +22,7 @@ inOwnMachine(import.meta.filename, () => {
       t.diagnostic(`${act}: CPU ms ${small.medianCpuMs.toFixed(1)} and ${large.medianCpuMs.toFixed(1)}`);
       assert.ok(large.medianCpuMs <= allowedMs, `${act}: ${large.medianCpuMs} ms with many, ${allowedMs} allowed`);
       for (const [what, count] of Object.entries(asked(large))) {
-        const limit = (asked(small)[what as Asked] ?? 0) * 1.5 + slack[what as Asked];
+        const limit: number = (asked(small)[what as Asked] ?? 0) * 1.5 + slack[what as Asked];
         t.diagnostic(`${act}: ${what} ${asked(small)[what as Asked]} and ${count}`);
         assert.ok(count <= limit, `${act}: ${what} ${count} with many, ${limit} allowed`);
       }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { defaultSettings, type ProxySettings } from "../../../../src/features/http-routing/haproxy/settings.ts";
 import { servedRoutersMigration } from "../../../../src/features/http-routing/proxies/migration.ts";
 import { proxyService } from "../../../../src/features/http-routing/proxy-service.ts";
@@ -84,7 +84,7 @@ test("no route opens or closes by the migration of an early set of proxies", asy
     assert.deepEqual([...routesIn({ ...now, swarmFacts }, [proxies, ...services], settings)], [], "not migrated");
     counts.served += expected.size;
   });
-  fc.assert(check, { seed: 172, numRuns: 2000 });
+  await fc.assert(check, { seed: 172, numRuns: 2000 });
   t.diagnostic(`${counts.served} served routes`);
   assert.ok(counts.served > 0);
 });

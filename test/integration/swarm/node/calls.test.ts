@@ -101,7 +101,7 @@ test("calls to nodes", { timeout: 300_000 }, async (t) => {
             assert.equal(rows[0]?.sent, ++received);
             if (received === 100) break;
             if (received > 1) continue;
-            for (let before = 0; before !== sent; ) {
+            for (let before = 0; before !== sent;) {
               before = sent;
               for (let trip = 0; trip < 10; trip++) await nameOf(node, from);
             }

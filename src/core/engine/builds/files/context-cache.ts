@@ -199,7 +199,7 @@ export class FileWriter implements Disposable {
   }
 
   write(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const taken = bytes.subarray(at, at + partBytes - this.#length);
       this.#part ??= spareParts.pop() ?? Buffer.allocUnsafeSlow(partBytes);
       this.#part.set(taken, this.#length);

@@ -45,7 +45,7 @@ export class Feed extends Writable {
   override _write(chunk: Uint8Array, _: BufferEncoding, done: (error?: Error | null) => void): void {
     const { state, ring } = this.memory;
     countSpentBytes(chunk.length);
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const read = Atomics.load(state, 1);
       const freeBytes = ringBytes - ((this.#written - read) & positions);
       if (freeBytes === 0) {

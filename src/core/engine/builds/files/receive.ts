@@ -159,7 +159,7 @@ function takeFrom(source: Source): (bytes: number) => Uint8Array | undefined {
   return (bytes) => {
     if (bytes > buffer.length) buffer = new Uint8Array(bytes);
     const taken = buffer.subarray(0, bytes);
-    for (let have = 0; have < bytes; ) {
+    for (let have = 0; have < bytes;) {
       const got = source(taken.subarray(have));
       if (got === 0) return undefined;
       have += got;

@@ -79,7 +79,7 @@ export interface Followed {
 export function follow(tree: Tree, path: string, last: "followed" | "kept" = "followed"): Followed {
   let pending = partsOf(path);
   const done: { readonly name: string; readonly entry: Entry | undefined }[] = [];
-  for (let links = 0; pending.length > 0; ) {
+  for (let links = 0; pending.length > 0;) {
     const [name, ...rest] = pending as [string, ...string[]];
     pending = rest;
     if (name === "..") {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { proxyFor } from "../../../../lib/base/proxy-variables.ts";
 import { parseReference } from "../reference.ts";
 import { parseChallenges } from "./challenge.ts";
@@ -32,9 +32,9 @@ describe("parseChallenges()", () => {
     ]);
   });
 
-  it("is total", () => {
+  it("is total", async () => {
     const header = fc.oneof(fc.string(), fc.stringMatching(/^[a-z =",\\]*$/));
-    fc.assert(fc.property(header, (text) => assert.ok(Array.isArray(parseChallenges(text)))));
+    await fc.assert(fc.property(header, (text) => assert.ok(Array.isArray(parseChallenges(text)))));
   });
 });
 

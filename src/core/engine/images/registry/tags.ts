@@ -18,7 +18,7 @@ export async function listTags(
 ): Promise<readonly string[]> {
   using repository = await openRepository(reference, auth, options, signal);
   const tags: string[] = [];
-  for (let path: string | undefined = "/tags/list"; path !== undefined && tags.length < maxTags; ) {
+  for (let path: string | undefined = "/tags/list"; path !== undefined && tags.length < maxTags;) {
     const response = await repository.ask({ method: "GET", path }, signal);
     if (response.status !== 200) throw await refusal(response);
     const text = (await readAll(response, maxResponseBytes)).toString("utf8");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { macFromIpv4, parseCidr, parseIp, parseMac } from "../../../../lib/base/ip.ts";
 import type { OverlayPeer } from "../../swarm.ts";
 import { keyText, PeerSet } from "./peer-set.ts";
@@ -71,12 +71,12 @@ test("two addresses may share a hardware address; the entry stays until both are
   assert.equal(set.macOf(parseCidr("10.0.1.6/24")), shared);
 });
 
-test("property: any sequence of events leaves what replaying the survivors in their order of arrival gives", () => {
+test("property: any sequence of events leaves what replaying the survivors in their order of arrival gives", async () => {
   const event = fc.record({
     id: fc.constantFrom("a", "b", "c", "d"),
     peer: fc.option(fc.tuple(fc.constantFrom(5, 6), fc.constantFrom(vtep1, vtep2)), { nil: undefined }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 30 }), (events) => {
       const set = new PeerSet();
       const survivors = new Map<string, OverlayPeer>();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { parseCidr, parseMac } from "../../../../lib/base/ip.ts";
 import { testEndpoint, testNetwork } from "../../testing.ts";
@@ -82,8 +82,8 @@ test("decodeJoin() takes names, gateways and routes, and nothing that could harm
   }
 });
 
-test("whatever a plugin answers, it is taken or refused in words", () => {
-  fc.assert(
+test("whatever a plugin answers, it is taken or refused in words", async () => {
+  await fc.assert(
     fc.property(fc.object({ maxDepth: 3 }), (json) => {
       for (const decode of [
         () => decodeJoin(json),

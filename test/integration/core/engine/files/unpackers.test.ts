@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ContextCache } from "../../../../../src/core/engine/builds/files/context-cache.ts";
 import { receiveArchive, receivePackets } from "../../../../../src/core/engine/builds/files/receive.ts";
 import { perform } from "../../../../../src/core/engine/builds/files/tasks.ts";
@@ -37,7 +37,7 @@ async function checkConfined(runs: number, unpack: Unpack): Promise<void> {
   using area = new UnpackArea();
   let accepted = 0;
   let refusal: unknown;
-  const property = fc.asyncProperty(archivesFor(area.outside), async (archives) => {
+  const property = fc.property(archivesFor(area.outside), async (archives) => {
     area.reset();
     for (const entries of archives) {
       try {

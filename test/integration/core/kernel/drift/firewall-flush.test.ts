@@ -44,7 +44,7 @@ setInterval(() => {
 }, 1);`;
 
 async function isBack(): Promise<void> {
-  for (const end = performance.now() + limitMs; !/^table ip weft-test$/m.test(shell("nft list tables")); ) {
+  for (const end = performance.now() + limitMs; !/^table ip weft-test$/m.test(shell("nft list tables"));) {
     assert.ok(performance.now() < end, "the table is not back");
     await sleep(5);
   }

@@ -1,7 +1,7 @@
 // The kernel must decide as `decide` does, which also answers `weft policy check` and `weft doctor`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Netns } from "../../../../../src/core/kernel/mod.ts";
 import {
   classOf,
@@ -113,7 +113,7 @@ inOwnMachine(import.meta.filename, () => {
       const members = tasks;
       const seen = { allowed: 0, refused: 0 };
 
-      const property = fc.asyncProperty(fc.tuple(policy, policy, policy), async (policies) => {
+      const property = fc.property(fc.tuple(policy, policy, policy), async (policies) => {
         const labels = Object.fromEntries(
           Object.entries(services).map(([name, own], at) => [name, { ...own, ...policies[at] }]),
         );

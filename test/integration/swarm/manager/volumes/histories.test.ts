@@ -1,6 +1,6 @@
 // `HISTORIES=n` and `SEED=n` in the environment choose more and other generated histories.
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { History } from "../../../../data-histories/history.ts";
 import { knownHistories, projectHistory, sharingHistory } from "../../../../data-histories/known-histories.ts";
 import { RealCluster } from "../../../../data-histories/real-cluster.ts";
@@ -27,7 +27,8 @@ test("SQLite keeps its rows through one-off containers and rollbacks", { timeout
 test("replicas keep the rows of a shared volume", { timeout: 1_800_000 }, () => play(sharingHistory));
 
 const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 1), Number(process.env["SEED"] ?? 1)];
-for (const [index, steps] of fc.sample(histories(25), { numRuns, seed, unbiased: true }).entries()) {
+const generated = await fc.sample(fc.noBias(histories(25)), { numRuns, seed });
+for (const [index, steps] of generated.entries()) {
   test(`SQLite keeps its rows through generated history ${index + 1} (SEED=${seed})`, { timeout: 1_800_000 }, () =>
     play(steps),
   );

@@ -17,8 +17,7 @@ export interface RemoteHost {
 }
 
 export type UplinkChoice =
-  | { readonly kind: "found"; readonly uplink: Uplink }
-  | { readonly kind: "none"; readonly reason: string };
+  { readonly kind: "found"; readonly uplink: Uplink } | { readonly kind: "none"; readonly reason: string };
 
 export interface HostState {
   readonly dataPath: SwarmNetworks["dataPath"];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseIp } from "../../../../../lib/base/ip.ts";
 import { resyncTimeoutMs } from "../../../../gossip/mod.ts";
 import { EncryptedWorld, here, inOrder, keysAt, network, other, ring } from "./testing.ts";
@@ -280,7 +280,7 @@ const acts: fc.Arbitrary<Act> = fc.oneof(
 );
 
 test("whatever comes in whatever order: never a device or entry without guards, nobody without states, none for others, nothing in the end", async () => {
-  const property = fc.asyncProperty(fc.array(acts, { maxLength: 25 }), async (all) => {
+  const property = fc.property(fc.array(acts, { maxLength: 25 }), async (all) => {
     await using world = await EncryptedWorld.open();
     const networks = [1, 2, 3].map((number) => network(number, { isPlain: number === 3 }));
     const joined = new Set<string>();

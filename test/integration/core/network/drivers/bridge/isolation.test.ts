@@ -51,7 +51,7 @@ async function ear(kernel: Kernel, ns: Netns, at: { readonly ip: string; readonl
   return {
     heard,
     async hears(word) {
-      for (const end = performance.now() + 3000; !heard.includes(word) && performance.now() < end; ) {
+      for (const end = performance.now() + 3000; !heard.includes(word) && performance.now() < end;) {
         await new Promise<void>((resolve) => {
           wake = resolve;
           setTimeout(resolve, 100);
