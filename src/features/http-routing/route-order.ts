@@ -39,8 +39,7 @@ export function orderRoutes(members: readonly Member[], scheme: { readonly isTls
       continue;
     }
     for (const host of hosts) {
-      const paths = byHost.get(host) ?? new Map<string, Winner>();
-      byHost.set(host, paths);
+      const paths = byHost.getOrInsertComputed(host, () => new Map<string, Winner>());
       for (const route of routesOf("", entry)) compete(paths, route, member, rankOf(entry, host, scheme));
     }
   }

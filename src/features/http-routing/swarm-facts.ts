@@ -24,9 +24,7 @@ export function swarmFacts(
       return found && { id: found.id, labels: found.spec?.annotations?.labels ?? {} };
     },
     traefikNames: (view) => {
-      const found = names.get(view) ?? namesOf(services(), view);
-      names.set(view, found);
-      return found;
+      return names.getOrInsertComputed(view, () => namesOf(services(), view));
     },
     proxySets: () => {
       sets ??= services().flatMap((service) => proxySetOf(service) ?? []);

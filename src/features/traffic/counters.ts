@@ -89,7 +89,9 @@ function groupOf(text: string, group: string): (name: string) => number {
   if (namesAt < 0) return () => 0;
   const values = lineAt(text.indexOf("\n", namesAt) + 1);
 
-  const columns = columnsOfGroups.get(group) ?? new Map(lineAt(namesAt).map((name, column) => [name, column]));
-  columnsOfGroups.set(group, columns);
+  const columns = columnsOfGroups.getOrInsertComputed(
+    group,
+    () => new Map(lineAt(namesAt).map((name, column) => [name, column])),
+  );
   return (name) => Number(values[columns.get(name) ?? values.length] ?? 0);
 }

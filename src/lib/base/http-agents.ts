@@ -40,8 +40,7 @@ export class HttpAgents implements Disposable {
     const lookup = this.#pinned.get(new URL(url).hostname);
     const proxy = lookup === undefined ? proxyFor(url, this.#environment) : undefined;
     const key = `${isTls} ${proxy}`;
-    const agent = this.#agents.get(key) ?? this.#newAgent(isTls, proxy);
-    this.#agents.set(key, agent);
+    const agent = this.#agents.getOrInsertComputed(key, () => this.#newAgent(isTls, proxy));
     return (isTls ? httpsRequest : httpRequest)(url, {
       ...options,
       agent,

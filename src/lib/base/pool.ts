@@ -24,8 +24,7 @@ export class Pool<T extends { readonly name: string }> {
 
   /** Adds an item, or replaces the one with the same name. */
   put(item: T): void {
-    const index = this.#indexes.get(item.name) ?? this.#items.length;
-    this.#indexes.set(item.name, index);
+    const index = this.#indexes.getOrInsert(item.name, this.#items.length);
     this.#items[index] = item;
   }
 

@@ -77,8 +77,7 @@ export function parseSockets(table: string): readonly SocketRow[] {
 function parseRow(line: string, addresses: Map<string, IpAddress>): SocketRow {
   const endOf = (text: string): SocketAddress => {
     const [hex = "", port = ""] = text.split(":");
-    const address = addresses.get(hex) ?? parseAddress(hex);
-    addresses.set(hex, address);
+    const address = addresses.getOrInsertComputed(hex, () => parseAddress(hex));
     return { address, port: Number.parseInt(port, 16) };
   };
   const [, local = "", remote = "", state = "", , , , , , inode] = line.trim().split(/\s+/);

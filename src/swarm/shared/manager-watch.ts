@@ -42,8 +42,7 @@ export class ManagerWatch implements Disposable {
   /** Notes that a manager's host has responded. @param silenceMs the time until its next heartbeat is overdue. */
   markAlive(host: string, silenceMs: number): void {
     if (this.#closed.signal.aborted) return;
-    const watched = this.#hosts.get(host) ?? { misses: 0, isGone: false, timer: undefined };
-    this.#hosts.set(host, watched);
+    const watched = this.#hosts.getOrInsertComputed(host, () => ({ misses: 0, isGone: false, timer: undefined }));
     this.#answered(host, watched);
     this.#scheduleProbe(host, watched, silenceMs);
   }

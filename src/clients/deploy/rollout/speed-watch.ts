@@ -36,8 +36,7 @@ export class SpeedWatch {
   }
 
   async #measure(service: string, { previousMs, untilMs }: Record<"previousMs" | "untilMs", number>): Promise<void> {
-    const sinceMs = this.#sinceMs.get(service) ?? untilMs;
-    this.#sinceMs.set(service, sinceMs);
+    const sinceMs = this.#sinceMs.getOrInsert(service, untilMs);
 
     const reading = await readCounts(this.#api, service, windowMs / 1000 + 1);
     const period = { fromMs: Math.max(sinceMs, untilMs - windowMs), untilMs };

@@ -67,8 +67,7 @@ export class ClassicText {
   #write({ step }: BuildTask, write: (open: OpenStep) => string): readonly Progress[] {
     if (step === undefined) return [];
     const beginning = { decoder: new StringDecoder("utf8"), waiting: [], waitingLength: 0, isEnded: false };
-    const open: OpenStep = this.#open.get(step.number) ?? beginning;
-    this.#open.set(step.number, open);
+    const open: OpenStep = this.#open.getOrInsert(step.number, beginning);
     const text = write(open);
     if (step.number === this.#current) return text === "" ? [] : [{ stream: text }];
     if (open.waitingLength <= maxWaiting) {

@@ -184,9 +184,7 @@ export class LinkedImages {
   }
 
   #sizeOf(record: string): Promise<number> {
-    const size = this.#archiveBytes.get(record) ?? splitArchiveBytes(record);
-    this.#archiveBytes.set(record, size);
-    return size;
+    return this.#archiveBytes.getOrInsertComputed(record, () => splitArchiveBytes(record));
   }
 }
 

@@ -121,8 +121,7 @@ export class Records implements Disposable {
     const index = new RecordIndex();
     const add = async (record: Image) => {
       const digest = record.target?.digest ?? "";
-      const image = known.get(digest) ?? this.#resolve(record);
-      known.set(digest, image);
+      const image = known.getOrInsertComputed(digest, () => this.#resolve(record));
       index.set(recordOf(record, await image));
     };
     await Promise.all(images.map(add));

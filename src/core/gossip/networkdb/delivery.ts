@@ -58,8 +58,12 @@ export function deliver({ db, now }: Turn, to: readonly RemoteNode[], key: strin
   deliveries.sequence += 1n;
   const event = { sequence: deliveries.sequence, bytes };
   for (const { name } of to) {
-    const outbox = deliveries.outboxes.get(name) ?? { queued: new Map(), sentSequence: 0n, attempts: 0, sendAt: now };
-    deliveries.outboxes.set(name, outbox);
+    const outbox = deliveries.outboxes.getOrInsertComputed(name, () => ({
+      queued: new Map(),
+      sentSequence: 0n,
+      attempts: 0,
+      sendAt: now,
+    }));
     deliveries.sendAt = Math.min(deliveries.sendAt, outbox.sendAt);
     // An event that is queued already keeps its position: a JOIN must stay in front of its network's entries.
     if (isSame(outbox.queued.get(key), event)) continue;

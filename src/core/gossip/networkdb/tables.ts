@@ -46,11 +46,7 @@ export class Tables {
   }
 
   set(entry: Entry): void {
-    let entries = this.#networks.get(entry.networkId);
-    if (entries === undefined) {
-      entries = new Map();
-      this.#networks.set(entry.networkId, entries);
-    }
+    const entries = this.#networks.getOrInsertComputed(entry.networkId, () => new Map());
     const at = path(entry.table, entry.key);
     this.#unindex(entries.get(at));
     this.#index(entry);

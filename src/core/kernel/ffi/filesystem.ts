@@ -39,11 +39,10 @@ type Native = (...args: Argument[]) => number | bigint;
 const loaded = new Map<string, Native>();
 
 function call(name: keyof typeof prototypes, ...args: Argument[]): number {
-  let native = loaded.get(name);
-  if (native === undefined) {
-    native = loadLibrary("libc.so.6").func(prototypes[name]) as unknown as Native;
-    loaded.set(name, native);
-  }
+  const native = loaded.getOrInsertComputed(
+    name,
+    () => loadLibrary("libc.so.6").func(prototypes[name]) as unknown as Native,
+  );
   return Number(native(...args));
 }
 

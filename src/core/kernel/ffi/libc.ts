@@ -51,12 +51,7 @@ type Native = ((...args: Argument[]) => number | bigint) & {
 const loaded = new Map<Name, Native>();
 
 function native(name: Name): Native {
-  let found = loaded.get(name);
-  if (found === undefined) {
-    found = loadLibrary("libc.so.6").func(prototypes[name]) as unknown as Native;
-    loaded.set(name, found);
-  }
-  return found;
+  return loaded.getOrInsertComputed(name, () => loadLibrary("libc.so.6").func(prototypes[name]) as unknown as Native);
 }
 
 function call(name: Name, ...args: Argument[]): number {

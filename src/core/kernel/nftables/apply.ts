@@ -107,9 +107,7 @@ export class NftApplier {
 
   #knownIn(ns: NftStep["ns"]): Map<string, NftTable> {
     const namespace = this.#namespaces.get(ns);
-    const known = this.#known.get(namespace) ?? new Map<string, NftTable>();
-    this.#known.set(namespace, known);
-    return known;
+    return this.#known.getOrInsertComputed(namespace, () => new Map<string, NftTable>());
   }
 
   /**

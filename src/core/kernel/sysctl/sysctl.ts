@@ -31,11 +31,7 @@ const hostDirectories = new Map<string, number>();
 export function hostSysctlFile(path: string): string {
   const [, top, name, rest] = /^(net)\/(ipv4|ipv6)\/(.+)$/.exec(path) ?? [];
   if (top === undefined || name === undefined || rest === undefined) return `/proc/sys/${path}`;
-  let fd = hostDirectories.get(name);
-  if (fd === undefined) {
-    fd = openDirectory(`/proc/sys/net/${name}`);
-    hostDirectories.set(name, fd);
-  }
+  const fd = hostDirectories.getOrInsertComputed(name, () => openDirectory(`/proc/sys/net/${name}`));
   return fd < 0 ? `/proc/sys/${path}` : `/proc/self/fd/${fd}/${rest}`;
 }
 

@@ -100,9 +100,7 @@ export class Catalogue {
 
   /** The addresses of the network's endpoints, kept up to date. */
   takenOn(networkId: string): TakenAddresses {
-    const taken = this.#taken.get(networkId) ?? new TakenAddresses();
-    this.#taken.set(networkId, taken);
-    return taken;
+    return this.#taken.getOrInsertComputed(networkId, () => new TakenAddresses());
   }
 
   /** Takes an endpoint's addresses, in memory. */

@@ -69,8 +69,7 @@ export class HostForwarding {
    */
   async ensure(family: IpFamily, signal: AbortSignal): Promise<void> {
     if (!this.#options.isOurs) return;
-    const done = this.#done.get(family) ?? this.#switchOn(family, signal);
-    this.#done.set(family, done);
+    const done = this.#done.getOrInsertComputed(family, () => this.#switchOn(family, signal));
     try {
       await done;
     } catch (error) {

@@ -146,8 +146,6 @@ export class Outbox {
   }
 
   #queue(plugin: string) {
-    const found = this.#waiting.get(plugin) ?? [];
-    this.#waiting.set(plugin, found);
-    return found;
+    return this.#waiting.getOrInsert(plugin, []);
   }
 }

@@ -48,8 +48,13 @@ export class FlowAudit implements Disposable {
 
   /** Call it when the sandbox's namespace exists, before its process starts. Idempotent. */
   async enter({ id, path }: { readonly id: string; readonly path: string }, signal: AbortSignal): Promise<void> {
-    const sandbox = this.#sandboxes.get(id) ?? { id, path, mode: undefined, olderConnections: [], watch: undefined };
-    this.#sandboxes.set(id, sandbox);
+    const sandbox = this.#sandboxes.getOrInsertComputed(id, () => ({
+      id,
+      path,
+      mode: undefined,
+      olderConnections: [],
+      watch: undefined,
+    }));
     await this.#setMode(sandbox, this.#modeOf(id), signal);
   }
 

@@ -31,8 +31,7 @@ export class RelayedClients {
 
   add(port: object, client: Client): void {
     if (this.#size >= maxClients) this.#endOne();
-    const known = this.#ports.get(port) ?? { silent: new Set(), active: new Set() };
-    this.#ports.set(port, known);
+    const known = this.#ports.getOrInsertComputed(port, () => ({ silent: new Set(), active: new Set() }));
     known.silent.add(client);
     this.#size += 1;
   }

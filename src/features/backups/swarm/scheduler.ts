@@ -179,8 +179,7 @@ export class Scheduler {
   }
 
   #request(key: string): Promise<Problems> {
-    const waiter = this.#requested.get(key) ?? Promise.withResolvers<Problems>();
-    this.#requested.set(key, waiter);
+    const waiter = this.#requested.getOrInsertComputed(key, () => Promise.withResolvers<Problems>());
     return waiter.promise;
   }
 

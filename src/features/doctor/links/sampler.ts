@@ -184,9 +184,12 @@ export class LinkSampler implements Disposable {
   }
 
   #linkTo(host: IpAddress): Link {
-    const link = this.#links.get(host) ?? { host, record: new LinkRecord(), pending: [], probedAt: this.#clock.now() };
-    this.#links.set(host, link);
-    return link;
+    return this.#links.getOrInsertComputed(host, () => ({
+      host,
+      record: new LinkRecord(),
+      pending: [],
+      probedAt: this.#clock.now(),
+    }));
   }
 
   #forgetOldLinks(): void {

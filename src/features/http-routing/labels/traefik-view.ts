@@ -60,9 +60,7 @@ export class TraefikView {
   }
 
   apply(service: Labelled): AppliedLabels {
-    const applied = this.#applied.get(service.labels) ?? this.#apply(service);
-    this.#applied.set(service.labels, applied);
-    return applied;
+    return this.#applied.getOrInsertComputed(service.labels, () => this.#apply(service));
   }
 
   /** Does the work that `namesOf` needs for one service in advance. */

@@ -37,8 +37,6 @@ export class BuildClients {
   }
 
   #place(id: string): PromiseWithResolvers<ClientSession> {
-    const place = this.#sessions.get(id) ?? Promise.withResolvers<ClientSession>();
-    this.#sessions.set(id, place);
-    return place;
+    return this.#sessions.getOrInsertComputed(id, () => Promise.withResolvers<ClientSession>());
   }
 }

@@ -190,9 +190,7 @@ export function ingressOf(view: ClaimsView): Network | undefined {
 export function nodesTouched(view: View, changes: readonly ObjectChange[]): Arrivals {
   const touched = new Map<string, Map<string, Network>>();
   const touch = (nodeId: string) => {
-    const networks = touched.get(nodeId) ?? new Map<string, Network>();
-    touched.set(nodeId, networks);
-    return networks;
+    return touched.getOrInsertComputed(nodeId, () => new Map<string, Network>());
   };
 
   const touchByTask = ({ before, after }: Extract<ObjectChange, { kind: "task" }>) => {

@@ -134,8 +134,7 @@ export class NodeLoad {
       this.#discrete.set(kind, (this.#discrete.get(kind) ?? 0n) + BigInt(sign) * value);
     } else if (resource.case === "namedResourceSpec") {
       const { kind, value } = resource.value;
-      const values = this.#named.get(kind) ?? new Map<string, number>();
-      this.#named.set(kind, values);
+      const values = this.#named.getOrInsertComputed(kind, () => new Map<string, number>());
       bump(values, value, sign);
     }
   }

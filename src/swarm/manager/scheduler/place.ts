@@ -91,9 +91,7 @@ class Branch {
   readonly #next = new Map<string, Branch>();
 
   under(value: string): Branch {
-    const known = this.#next.get(value) ?? new Branch();
-    this.#next.set(value, known);
-    return known;
+    return this.#next.getOrInsertComputed(value, () => new Branch());
   }
 
   /** Finds the way down to the leaf with the fewest tasks that has space. */

@@ -63,9 +63,7 @@ export class VolumeAssignmentStreams {
   #plan(): ReadonlyMap<string, VolumeAssignments> {
     const planned = new Map<string, VolumeAssignments>();
     const assignmentsOf = (nodeId: string) => {
-      const assignments = planned.get(nodeId) ?? create(VolumeAssignmentsSchema);
-      planned.set(nodeId, assignments);
-      return assignments;
+      return planned.getOrInsertComputed(nodeId, () => create(VolumeAssignmentsSchema));
     };
 
     const inSpecs = new Set([...this.#keptBy.values()].flat());

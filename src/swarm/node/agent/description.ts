@@ -66,8 +66,7 @@ export function describeNode(
       ? {}
       : { [encryptionLabel]: "none", [encryptionProblemLabel]: problems.encryption }),
   };
-  const issuer = issuers.get(credentials) ?? issuerOf(credentials.chainPem, credentials.rootPem);
-  issuers.set(credentials, issuer);
+  const issuer = issuers.getOrInsertComputed(credentials, () => issuerOf(credentials.chainPem, credentials.rootPem));
   return create(NodeDescriptionSchema, {
     hostname: facts.hostname,
     platform: { architecture: machine(), os: "linux" },

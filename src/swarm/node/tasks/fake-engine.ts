@@ -82,8 +82,7 @@ export class FakeEngine {
         wait: (id) => {
           const { state } = find(id);
           if (state.kind === "exited") return Promise.resolve(state.exitCode);
-          const exit = this.#exits.get(id) ?? Promise.withResolvers<number>();
-          this.#exits.set(id, exit);
+          const exit = this.#exits.getOrInsertComputed(id, () => Promise.withResolvers<number>());
           return exit.promise;
         },
         events: (listener) => this.events.listen(listener),

@@ -161,9 +161,9 @@ const attachmentClaims = new WeakMap<NetworkAttachment, readonly Claim[]>();
 function addressesOf(attachment: NetworkAttachment): readonly Claim[] {
   const { network, addresses } = attachment;
   if (network === undefined) return none;
-  const claims = attachmentClaims.get(attachment) ?? addresses.flatMap((text) => addressIn(network.id, text));
-  attachmentClaims.set(attachment, claims);
-  return claims;
+  return attachmentClaims.getOrInsertComputed(attachment, () =>
+    addresses.flatMap((text) => addressIn(network.id, text)),
+  );
 }
 
 function addressIn(networkId: string, text: string): readonly Claim[] {

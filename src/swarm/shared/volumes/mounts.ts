@@ -67,9 +67,10 @@ const plannedRoles = new WeakMap<ServiceSpec, ReadonlyMap<string, VolumeRole>>()
 
 /** The volumes of a service's first slots, whether or not it has had a task. */
 export function plannedRolesOf(spec: ServiceSpec): ReadonlyMap<string, VolumeRole> {
-  const roles = plannedRoles.get(spec) ?? new Map(exampleTasks(spec).flatMap((task) => [...volumeRolesOf(spec, task)]));
-  plannedRoles.set(spec, roles);
-  return roles;
+  return plannedRoles.getOrInsertComputed(
+    spec,
+    () => new Map(exampleTasks(spec).flatMap((task) => [...volumeRolesOf(spec, task)])),
+  );
 }
 
 export function keptVolumesOf(spec: ServiceSpec | undefined): readonly string[] {

@@ -60,8 +60,7 @@ export class BuildNetworks implements AsyncDisposable {
   /** @throws {EngineError} with the text that a container would get if there is no such network. */
   async use<T>(wanted: RunNetwork, act: (network: OpenNetwork) => Promise<T>, signal: AbortSignal): Promise<T> {
     const mode = normaliseNetworkMode(wanted === "default" ? this.#request.mode : wanted);
-    const idle = this.#idle.get(mode) ?? [];
-    this.#idle.set(mode, idle);
+    const idle = this.#idle.getOrInsert(mode, []);
     const network = idle.pop() ?? (await this.#open(mode, signal));
     try {
       return await act(network);

@@ -37,8 +37,7 @@ export function bridgeDriver(options: {
   const portUnits = new PortUnits(kernel, defaults);
 
   async function ensureNetwork(stored: Network, signal: AbortSignal): Promise<void> {
-    const found = ownerships.get(stored.id) ?? ownershipOf(kernel, stored, defaults);
-    ownerships.set(stored.id, found);
+    const found = ownerships.getOrInsertComputed(stored.id, () => ownershipOf(kernel, stored, defaults));
 
     const hasEgress = isGatewayBridge(stored) && endpointsOn(stored.id).some(hasEgressAddress);
     const network = hasEgress ? { ...stored, pools: poolsWithEgress(stored) } : stored;

@@ -56,9 +56,7 @@ const parsed = new WeakMap<NetworkSpec["options"], BridgeOptions>();
  * {EngineError} `invalid`.
  */
 export function parseBridgeOptions(options: NetworkSpec["options"]): BridgeOptions {
-  const known = parsed.get(options) ?? parse(options);
-  parsed.set(options, known);
-  return known;
+  return parsed.getOrInsertComputed(options, () => parse(options));
 }
 
 function parse(options: NetworkSpec["options"]): BridgeOptions {

@@ -52,9 +52,7 @@ export class RemoteDrivers {
 
   /** The driver with this name. Whether there is such a plugin is found out when it is called. */
   driver(name: string): Driver {
-    const found = this.#drivers.get(name) ?? this.#make(name);
-    this.#drivers.set(name, found);
-    return found;
+    return this.#drivers.getOrInsertComputed(name, () => this.#make(name));
   }
 
   #make(name: string): Driver {
