@@ -38,8 +38,8 @@ for (const kind of ["consul", "etcd-v2", "etcd-v3"] as const) {
       const spies = hosts.map(({ addresses }) => t.mock.method(addresses, "free"));
       await checkAll();
       const freed = spies.flatMap(({ mock }) => mock.calls.flatMap((call) => call.arguments[1]));
-      const expected = held.map(({ addresses }) => String(addresses[0]?.address));
-      assert.deepEqual(freed.sort(), expected.sort());
+      assert.deepEqual(new Set(freed), new Set(held.map(({ addresses }) => addresses[0]?.address)));
+      assert.equal(freed.length, held.length);
     });
 
     await t.test("the VXLAN IDs and subnets of networks that it was removing", async (t) => {
