@@ -103,6 +103,12 @@ test("the tarball on a host like Ubuntu that runs Docker", async (t) => {
   await startWorkload(host);
   const install = "sh dist/install.sh --format tar 2>&1";
 
+  await t.test("without a library that Node needs, nothing is installed", async () => {
+    await assert.rejects(host.ok(install), /nothing was installed: install libatomic/);
+    await host.ok("test ! -e /usr/lib/weft");
+    await host.apt("install libatomic1");
+  });
+
   await t.test("Docker keeps running until the take-over, and comes back when Weft is removed", async () => {
     assert.match(await host.ok(install), /Docker keeps running/);
     await checkWorkload(host, "Docker");

@@ -57,7 +57,7 @@ export async function addUbuntuRepository(host: BootedHost): Promise<void> {
 export async function makeLikeRhel(host: BootedHost, packages = ""): Promise<void> {
   await prepare(host, `${enginePackages} network-manager firewalld dnf rpm createrepo-c curl ${packages}`);
   // RPM's database knows nothing of the programs that Debian's packages have brought.
-  const provided = "/bin/sh, nftables, iproute, procps-ng, util-linux, shadow-utils, findutils";
+  const provided = "/bin/sh, nftables, iproute, procps-ng, util-linux, shadow-utils, findutils, rsync";
   const more = "ca-certificates, libstdc++, libatomic, glibc = 2.34, system-release, system-release(releasever) = 9";
   await installRpm(host, "base-system", `Provides: ${provided}, ${more}\n%description\n%files`);
   await addRhelRepository(host);

@@ -13,7 +13,7 @@ import { takeLock } from "./machine-lock.ts";
 export type Suite = "bookworm" | "trixie";
 
 /** The packages that Weft depends on. A test of something else than the first installation gives them to `boot`. */
-export const enginePackages = "containerd runc nftables netbase iproute2 procps tini rsync";
+export const enginePackages = "containerd runc nftables netbase iproute2 procps tini rsync libatomic1";
 
 const cache = `${home}/.weft/tools/booted`;
 const aptArchives = "var/cache/apt/archives";

@@ -9,7 +9,9 @@ import type { Command } from "../../../../src/clients/cli/command.ts";
 import { home } from "../../../../src/lib/base/installation.ts";
 import { migrateLabels, migrateNetworkOptions } from "../../../../src/lib/base/labels/migration.ts";
 import type { Label, LabelledObject, Labels } from "../../../../src/lib/base/labels/model.ts";
+import { isLifted } from "../../../../src/lib/base/labels/protecting.ts";
 import { spellLabels } from "../../../../src/lib/base/weft-0.8/label-spellings.ts";
+import { labelsThatOldNodesMisread } from "../../../../src/lib/base/weft-0.8/lifting-values.ts";
 import { SecretSchema } from "../../../../src/lib/wire/gen/swarm_objects_pb.ts";
 import { ServiceSpecSchema } from "../../../../src/lib/wire/gen/swarm_specs_pb.ts";
 import { acceptLabels, acceptServiceLabels } from "../../../../src/server/api/parse/labels.ts";
@@ -59,7 +61,7 @@ const flagLists = new Map([
 function spellingsOfLabel(name: string, { examples }: Label): readonly Spellings[] {
   const list = labelLists.get(name);
   if (list !== undefined) return [list];
-  const takesNames = /^weft\.(?:allow\.|volumes\.group$)|\.(?:network|service_cluster)$/.test(name);
+  const takesNames = /^weft\.(?:allow\.|volumes\.group$|http\.shares-with$)|\.(?:network|service_cluster)$/.test(name);
   if (takesNames) return [];
 
   return examples.flatMap((example): readonly Spellings[] => {
@@ -226,11 +228,10 @@ function flagSettings(release: Release): readonly Setting[] {
       const alone = { ...command, takes: [], options: { [name]: { ...option, requires: [], isRequired: false } } };
       const outcomeOf = (text: string) =>
         attempt(() => {
-          // The manual's spelling of a switch is to name it, or to leave it out.
-          const isPlainSwitch = option.value === undefined && (text === "true" || text === "false");
-          const plain = text === "true" ? [`--${name}`] : [];
-          const given = release.parseArguments(alone, isPlainSwitch ? plain : [`--${name}=${text}`], () => {});
-          const effect = option.value === undefined ? given.has(name) : given.value(name);
+          const isSwitch = option.value === undefined;
+          const word = isSwitch && text === "true" ? `--${name}` : `--${name}=${text}`;
+          const given = release.parseArguments(alone, [word], () => {});
+          const effect = isSwitch ? given.has(name) : given.value(name);
           const isDuration = option.value === "DURATION" || option.value === "TIME";
           return { effect: isDuration ? millisecondsOf(effect) : effect, isReported: false };
         });
@@ -328,9 +329,26 @@ async function textsFor(name: string, label: Label): Promise<readonly string[]> 
   return [...new Set([...plain, ...(await fc.sample(fc.oneof(cased, joined), { seed: 172, numRuns: 60 }))])];
 }
 
+const passwordLabels = ["weft.http.users", "weft.http.auth"] as const;
+
+/** 0.8.0 refuses such a value, or takes it for the name of a secret or service. */
+function liftsOnlyNow(labels: Labels): boolean {
+  return labelsThatOldNodesMisread(labels).length > 0 || passwordLabels.some((name) => isLifted(labels, name));
+}
+
+test("a stored word for off takes no password away", () => {
+  for (const name of passwordLabels) {
+    for (const text of ["off", ...truthValues.flat()]) {
+      assert.ok(!isLifted(migrateLabels({ [name]: text }, "service"), name), `${name}=${text}`);
+    }
+  }
+});
+
 const labelCases: { name: string; object: LabelledObject; text: string }[] = [];
 for (const [name, label] of Object.entries<Label>(before.labelTable)) {
-  const texts = await textsFor(name, label);
+  // The label of a year's defaults has no successor.
+  if (name === "weft.defaults") continue;
+  const texts = (await textsFor(name, label)).filter((text) => !liftsOnlyNow({ [name]: text }));
   labelCases.push(...label.on.flatMap((object) => texts.map((text) => ({ name, object, text }))));
 }
 
