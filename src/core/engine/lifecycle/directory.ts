@@ -113,7 +113,7 @@ export class ContainerDirectory {
 
 export function linksOf(spec: ContainerSpec): readonly { readonly term: string; readonly alias: string }[] {
   // On a user-defined network the CLI also sends the links with the endpoint, where they are aliases.
-  if (spec.networkMode !== "bridge") return [];
+  if ((spec.disconnectedMode ?? spec.networkMode) !== "bridge") return [];
   return spec.host.links.map((link) => {
     const [term = "", alias = term] = link.split(":");
     return { term, alias: alias.slice(alias.lastIndexOf("/") + 1) };

@@ -173,6 +173,24 @@ test("containers and their networks", async (t) => {
       assert.doesNotMatch(unknown.output, /Unable to find image/);
     });
 
+    await t.test("a link is in the hosts file only while its container is on the default bridge", async () => {
+      await lab.ok(1, "run", "-d", "--name=target", "--hostname=own", "toolbox", "sleep", "1000");
+      await lab.ok(1, "run", "-d", "--name=caller", "--link=target:alias", "toolbox", "sleep", "1000");
+      const untilNames = (names: string) =>
+        eventually(`the link has the names "${names}"`, async () => {
+          return (await inside(lab, "caller", "grep alias /etc/hosts | cut -f2")) === names;
+        });
+
+      await lab.ok(1, "rename", "target", "renamed");
+      await untilNames("alias own renamed");
+      await lab.ok(1, "network", "disconnect", "bridge", "caller");
+      await untilNames("");
+      await lab.ok(1, "rename", "renamed", "target");
+      await lab.ok(1, "network", "connect", "bridge", "caller");
+      await untilNames("alias own target");
+      await lab.ok(1, "rm", "-f", "target", "caller");
+    });
+
     await t.test("a link to a removed container does not lead to one whose id begins with that name", async () => {
       const name = (await lab.ok(1, "run", "-d", "-e", "WORD=secret", "toolbox", "sleep", "1000")).slice(0, 6);
       await lab.ok(1, "create", "--name", name, "toolbox");
