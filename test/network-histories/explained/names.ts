@@ -55,20 +55,17 @@ export const nameRules: readonly Rule[] = [
     when: (difference, { steps }) => wasRenamedTo(containersOf(difference, steps)[0], steps),
   },
   {
-    why: "after a rename, dockerd also has a reverse name on the default bridge",
+    why: "a rename gives dockerd's default bridge reverse names, which stay even for the next history",
     key: /^reverse \w+ asks c\d@bridge$/,
     ours: /^NXDOMAIN$/,
     theirs: /^c\d\.bridge$/,
-    when: ({ theirs = "" }, { steps }) => wasRenamedTo(theirs.split(".")[0], steps),
   },
   {
-    why: "after a rename, dockerd answers with the address on the default bridge, which has no names",
-    key: /^name \w+ asks c\d A+$/,
-    theirs: /^c\d@bridge$/,
-    when: (difference, { steps, theirs }) => {
-      const name = lookupOf(difference, theirs)?.name;
-      const isOursRight = difference.ours === "NXDOMAIN" || isAnswerOfANetwork(difference, theirs);
-      return difference.theirs === `${name}@bridge` && wasRenamedTo(name, steps) && isOursRight;
+    why: "a rename gives dockerd's default bridge names, which stay even for the next history",
+    key: /^name \w+ asks \w+ A+$/,
+    when: (difference, { theirs }) => {
+      const ipv4Answer = theirs.facts.get(difference.key.replace(/A+$/, "A")) ?? "";
+      return /@bridge$|^172\.17\./.test(ipv4Answer) && isRightAnswer(difference, theirs);
     },
   },
 ];
@@ -100,6 +97,15 @@ function lookupOf(difference: Difference, view: View): Lookup | undefined {
 function isAnswerOfANetwork(difference: Difference, theirs: View): boolean {
   const lookup = lookupOf(difference, theirs);
   return lookup !== undefined && networkWithAnswer(theirs.scene, lookup, difference.ours) !== undefined;
+}
+
+/** The same, or our answer is empty and none of these networks has an address for the name. */
+function isRightAnswer(difference: Difference, theirs: View): boolean {
+  const lookup = lookupOf(difference, theirs);
+  if (lookup === undefined || !/^(NXDOMAIN|NOERROR)$/.test(difference.ours ?? "")) {
+    return isAnswerOfANetwork(difference, theirs);
+  }
+  return lookup.caller.networks.keys().every((network) => holdersOn(theirs.scene, network, lookup).size === 0);
 }
 
 /** Whether dockerd's answer in the other family is from a network that has the name only in that family. */

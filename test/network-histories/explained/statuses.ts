@@ -12,28 +12,25 @@ export const statusRules: readonly Rule[] = [
     when: hasTrueReason,
   },
   {
-    why: "dockerd does not find an overlay that exists, because its host has not set it up",
+    why: "a command can fail for several reasons, and the engines find different ones first",
     key: /^status$/,
-    theirs: /^404 .*network \w+ not found/,
-    when: (difference, circumstances) =>
-      hasTrueReason(difference, circumstances) &&
-      circumstances.theirs.scene.networks.some(
-        ({ Name, Scope }) => Scope === "swarm" && difference.theirs?.includes(`network ${Name} not found`),
-      ),
-  },
-  {
-    why: "dockerd's status for a start without the first network depends on which network it tries first",
-    key: /^status$/,
-    theirs: /^404 .*could not find a network matching network mode/,
-    when: hasTrueReason,
+    when: (difference, circumstances) => !hasSameReason(difference) && hasTrueReason(difference, circumstances),
   },
 ];
 
+function reasonOf({ ours = "" }: Difference): string {
+  return ours.replace(/^\d+ /, "");
+}
+
+function hasSameReason(difference: Difference): boolean {
+  return difference.theirs?.includes(reasonOf(difference)) === true;
+}
+
 /** Whether dockerd gives our reason too, or the scene confirms it. */
 function hasTrueReason(difference: Difference, { steps, ours: { scene } }: Circumstances): boolean {
-  const reason = difference.ours?.replace(/^\d+ /, "") ?? "";
-  if (difference.theirs?.includes(reason)) return true;
+  if (hasSameReason(difference)) return true;
 
+  const reason = reasonOf(difference);
   const line = steps.at(-1)?.line ?? "";
   const containers = scene.containers.filter(({ name }) => containersOf(difference, steps).includes(name));
   const host = containers[0]?.host ?? (line.startsWith("host2") ? 2 : 1);
