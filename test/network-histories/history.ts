@@ -38,6 +38,7 @@ export async function runHistory(
   const rules: Rule[] = [];
   let refusedCount = 0;
   let scene = await readScene(sites.ours);
+  let facts: View["facts"] | undefined;
   for (let step = next(scene, 0); step !== undefined; step = next(scene, steps.length)) {
     steps.push(step);
     const replies = await onBoth(sites, step.run);
@@ -45,11 +46,12 @@ export async function runHistory(
     const settled = await onBoth(sites, settle);
 
     const results = [...compareReplies(replies), ...compareTasks(settled)];
-    const found = await compare(sites, { steps, results });
+    const isRefused = [...replies.ours, ...replies.theirs].every(isRefusal);
+    const found = await compare(sites, { steps, results, beforeRefusal: isRefused ? facts : undefined });
     rules.push(...found.rules);
     if (found.differences.length > 0) return { steps, refusedCount, rules, differences: found.differences };
     if (found.rules.some(({ remedy }) => remedy === "end the history")) break;
-    scene = found.scene;
+    ({ scene, facts } = found.view);
   }
   return { steps, refusedCount, rules, differences: [] };
 }
@@ -74,8 +76,13 @@ function compareTasks({ ours, theirs }: Readonly<Record<keyof Sites, string>>): 
   return ours === allRun && theirs === allRun ? [] : [{ key: "unsettled", ours, theirs }];
 }
 
+interface LastStep extends Pick<Circumstances, "steps" | "beforeRefusal"> {
+  /** The differences in its replies and tasks. */
+  readonly results: readonly Difference[];
+}
+
 /** Looks until each fact has agreed or is explained, because either site may need a moment. */
-async function compare(sites: Sites, { steps, results }: { steps: readonly Step[]; results: readonly Difference[] }) {
+async function compare(sites: Sites, { steps, results, beforeRefusal }: LastStep) {
   const rules = new Set<Rule>();
   const removed = new Set<string>();
   let pending: readonly Difference[] | undefined;
@@ -90,12 +97,12 @@ async function compare(sites: Sites, { steps, results }: { steps: readonly Step[
     roundEnd = setTimeout(waitMs);
     const views: Views = await lookAtBoth(sites, { waitMs, earlier, pending });
     earlier = views;
-    const circumstances = { ...views, steps };
+    const circumstances = { ...views, steps, beforeRefusal };
     const keys = pending?.map(({ key }) => key) ?? [...views.ours.facts.keys(), ...views.theirs.facts.keys()];
     const differences = [...(round === 0 ? results : []), ...compareFacts(new Set(keys), circumstances)];
     const judged = differences.map((difference) => ({ difference, rule: ruleFor(difference, circumstances) }));
     for (const { rule } of judged) if (rule !== undefined) rules.add(rule);
-    const finish = (left: readonly Difference[]) => ({ scene: views.ours.scene, rules: [...rules], differences: left });
+    const finish = (left: readonly Difference[]) => ({ view: views.ours, rules: [...rules], differences: left });
 
     pending = judged.filter(({ rule }) => rule === undefined).map(({ difference }) => difference);
     if (pending.some((one) => results.includes(one))) return finish(pending);

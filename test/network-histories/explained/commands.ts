@@ -39,11 +39,14 @@ export const commandRules: readonly Rule[] = [
     remedy: "end the history",
   },
   {
-    why: "dockerd takes an overlay off a host when its last task has gone, even while a container is joining it",
+    why: "dockerd does not find an overlay that exists, when its host's last task has just gone, or after a failed connect",
     key: /^result$/,
     ours: /^accepted/,
-    theirs: /^404 .*network \w{25} not found/,
-    when: ({ theirs = "" }, { theirs: { scene } }) => scene.networks.some(({ Id }) => theirs.includes(Id)),
+    theirs: /^404 .*network \w+ not found/,
+    when: ({ theirs = "" }, { theirs: { scene } }) => {
+      const [, term = ""] = /network (\w+) not found/.exec(theirs) ?? [];
+      return scene.networks.some(({ Id, Name, Scope }) => Scope === "swarm" && [Id, Name].includes(term));
+    },
     remedy: "end the history",
   },
   {

@@ -39,6 +39,13 @@ export const endpointRules: readonly Rule[] = [
     remedy: "remove the container",
   },
   {
+    why: "dockerd's refused disconnect can take the interface away. Ours changes nothing",
+    key: /^interfaces c\d/,
+    step: /network disconnect/,
+    when: ({ key, ours }, { beforeRefusal }) => ours !== undefined && ours === beforeRefusal?.get(key),
+    remedy: "remove the container",
+  },
+  {
     why: "a second connect of a stopped container adds to its settings for that network. dockerd ignores or replaces them",
     key: /^(aliases|links|priority) /,
     step: /network connect/,

@@ -14,6 +14,8 @@ export interface Circumstances {
   readonly steps: readonly Step[];
   readonly ours: View;
   readonly theirs: View;
+  /** Set if both sites have refused the last step: our facts before it. */
+  readonly beforeRefusal: View["facts"] | undefined;
 }
 
 export interface Rule {
