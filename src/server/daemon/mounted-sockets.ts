@@ -1,5 +1,6 @@
 import { type ContainerList, type ContainerRecord, UserPath } from "../../core/engine/mod.ts";
 import type { SocketFile, SocketFiles } from "../../core/kernel/mod.ts";
+import { Pacer } from "../../lib/base/pacer.ts";
 
 type Container = Pick<ContainerRecord, "id" | "mounts">;
 
@@ -73,8 +74,14 @@ function bindSources({ mounts }: Container): readonly string[] {
   return mounts.flatMap(({ type, source }) => (type === "bind" ? source : []));
 }
 
+/** Each source takes a look at the host's mounts. */
+const sourcesPerTurn = 8;
+
 async function isMountedBy(socket: SocketFile, container: Container, signal: AbortSignal): Promise<boolean> {
-  const sources = await Promise.allSettled(bindSources(container).map(async (path) => new UserPath(path).stat(signal)));
+  const examine = async (path: string) => new UserPath(path).stat(signal);
+  const paths = new Set(bindSources(container));
+  const pending = await new Pacer(sourcesPerTurn).map(paths, (path) => Promise.allSettled([examine(path)]));
+  const sources = (await Promise.all(pending)).flat();
   return sources.some(
     (source) => source.status === "fulfilled" && source.value !== undefined && socket.isFile(source.value),
   );

@@ -11,6 +11,7 @@ import {
 import { withSignal } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { hasCode } from "../../../lib/base/errors.ts";
+import { Pacer } from "../../../lib/base/pacer.ts";
 import { Wakeup } from "../../../lib/base/wakeup.ts";
 import { withoutMissingHostFiles } from "./host-files.ts";
 
@@ -47,10 +48,16 @@ export async function missingBindsOf(spec: ContainerSpec, signal: AbortSignal): 
   return paths;
 }
 
+/** Each bind takes a look at the host's mounts. */
+const bindsPerTurn = 8;
+
 /** Waits for the file systems of a container's binds. A task does so before it takes a turn that other tasks need. */
 export async function untilBindsAnswer({ host }: ContainerSpec, signal: AbortSignal): Promise<void> {
+  const pacer = new Pacer(bindsPerTurn);
   for (const { type, source } of host.mounts) {
-    if (type === "bind" && locate(source).isExternal) await new UserPath(source).stat(signal);
+    if (type !== "bind") continue;
+    if (locate(source).isExternal) await new UserPath(source).stat(signal);
+    await pacer.spent();
   }
 }
 
