@@ -4,7 +4,8 @@ export const hostNumbers = [1, 2] as const;
 /** Host 1 is the swarm's manager, and host 2 its worker. */
 export type HostNumber = (typeof hostNumbers)[number];
 
-export const networkNames = ["n1", "n2", "n3", "n4", "n5"] as const;
+/** A shorter name would at times be the beginning of an overlay's id, on one site. */
+export const networkNames = ["net1", "net2", "net3", "net4", "net5"] as const;
 export const containerNames = ["c1", "c2", "c3", "c4"] as const;
 export const serviceNames = ["s1", "s2"] as const;
 export const aliases = ["db", "web"] as const;
@@ -28,6 +29,6 @@ export function hostAddresses(host: HostNumber) {
 
 /** The beginnings of the addresses in a network's own subnets. The switch has the address 1 in those of a LAN. */
 export function prefixesOf(network: string, kind: "private" | "lan") {
-  const [range, number] = [kind === "lan" ? 78 : 77, network.slice(1)];
+  const [range, number] = [kind === "lan" ? 78 : 77, network.slice(-1)];
   return { 4: `10.${range}.${number}.`, 6: `fd00:${range}:${number}::` } as const;
 }

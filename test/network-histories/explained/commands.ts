@@ -63,16 +63,6 @@ export const commandRules: readonly Rule[] = [
     remedy: "end the history",
   },
   {
-    why: "dockerd takes a network's name for the beginning of another's id, if its host does not have the named one",
-    key: /^(result|status)$/,
-    when: ({ theirs = "" }, { steps, theirs: { scene } }) => {
-      const names = steps.at(-1)?.line.match(/\bn\d\b/g) ?? [];
-      const mistaken = scene.networks.find(({ Id }) => names.some((name) => Id.startsWith(name)));
-      return mistaken !== undefined && theirs.includes(`network ${mistaken.Name}`);
-    },
-    remedy: "end the history",
-  },
-  {
     why: "dockerd needs a container's first overlay for each further network, also if it has left it or is yet to join it",
     key: /^result$/,
     ours: /^accepted/,
