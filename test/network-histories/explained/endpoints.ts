@@ -39,11 +39,11 @@ export const endpointRules: readonly Rule[] = [
     remedy: "remove the container",
   },
   {
-    why: "dockerd's refused disconnect can take the interface away. Ours changes nothing",
+    why: "dockerd's refused disconnect can take the interface away, and leave its names. Ours changes nothing",
     key: /^interfaces c\d/,
     step: /network disconnect/,
     when: ({ key, ours }, { beforeRefusal }) => ours !== undefined && ours === beforeRefusal?.get(key),
-    remedy: "remove the container",
+    remedy: "end the history",
   },
   {
     why: "a second connect of a stopped container adds to its settings for that network. dockerd ignores or replaces them",

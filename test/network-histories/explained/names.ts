@@ -105,7 +105,8 @@ function isRightAnswer(difference: Difference, theirs: View): boolean {
   if (lookup === undefined || !/^(NXDOMAIN|NOERROR)$/.test(difference.ours ?? "")) {
     return isAnswerOfANetwork(difference, theirs);
   }
-  return lookup.caller.networks.keys().every((network) => holdersOn(theirs.scene, network, lookup).size === 0);
+  const withNames = lookup.caller.networks.keys().filter((network) => network !== "bridge");
+  return withNames.every((network) => holdersOn(theirs.scene, network, lookup).size === 0);
 }
 
 /** Whether dockerd's answer in the other family is from a network that has the name only in that family. */
