@@ -224,6 +224,8 @@ class ApiServer {
     // After `accept` the new owner handles the socket's errors. Until then it is enough to destroy the socket.
     const onError = () => socket.destroy();
     socket.on("error", onError);
+    // `head` is the start of stdin. Later the socket might have ended, and would not take it back.
+    if (head.length > 0) socket.unshift(head);
     const gone = new AbortController();
     socket.once("close", () => gone.abort(new Error("the client disconnected")));
     let accepted = false;
@@ -247,7 +249,6 @@ class ApiServer {
         return acceptHijack(request, socket, {
           contentType: contentType(call, tty),
           headers: this.#commonHeaders().map(([name, value]) => `${name}: ${value}`),
-          stdinStart: head,
           greeting,
         });
       };

@@ -9,7 +9,7 @@ import { acceptHijack } from "./hijack.ts";
 test("an ended connection stays open while the client sends, and is closed when it pauses", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const [client, server] = duplexPair();
-  const options = { contentType: "text/plain", headers: [], stdinStart: new Uint8Array() };
+  const options = { contentType: "text/plain", headers: [] };
   client.resume();
   acceptHijack(new IncomingMessage(new Socket()), server, options).end();
   await once(server, "finish");

@@ -22,7 +22,6 @@ export function acceptHijack(
   options: {
     readonly contentType: string;
     readonly headers: readonly string[];
-    readonly stdinStart: Uint8Array;
     /** The start of the output, which is sent in one write with the response. */
     readonly greeting?: string | undefined;
   },
@@ -35,7 +34,6 @@ export function acceptHijack(
   socket.on("error", () => socket.destroy());
   if ("setTimeout" in socket && typeof socket.setTimeout === "function") socket.setTimeout(0);
   socket.write(head(request, options.contentType, options.headers) + (options.greeting ?? ""));
-  if (options.stdinStart.length > 0) socket.unshift(options.stdinStart);
   return {
     stream: socket,
     closed,

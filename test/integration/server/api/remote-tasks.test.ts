@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import type { TasksReport } from "../../../../src/server/api/mod.ts";
 import { formSwarm } from "../../../support/app-image.ts";
@@ -86,6 +88,21 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
         const expected = await run(3, script);
         for (const host of [1, 2]) assert.deepEqual(await run(host, script), expected, `host ${host}: ${script}`);
       }
+    });
+
+    await t.test("stdin arrives if it is sent with the request, and ends before the response", async () => {
+      const post = (path: string, body: object, headers: string) => {
+        const json = JSON.stringify(body);
+        const content = `Content-Type: application/json\r\nContent-Length: ${json.length}`;
+        return `POST ${path} HTTP/1.1\r\nHost: docker\r\n${content}\r\n${headers}\r\n\r\n${json}`;
+      };
+      const creation = connect(lab.host(1).socket);
+      const exec = { Cmd: ["cat"], AttachStdin: true, AttachStdout: true };
+      creation.write(post(`/containers/${app}/exec`, exec, "Connection: close"));
+      const [, execId] = /"Id":"(\w+)"/.exec(await text(creation)) ?? [];
+
+      const request = post(`/exec/${execId}/start`, {}, "Connection: Upgrade\r\nUpgrade: tcp");
+      assert.match(await text(connect(lab.host(1).socket).end(`${request}hello`)), /hello$/);
     });
 
     await t.test("nothing else is forwarded, and a local container wins", async () => {
