@@ -8,6 +8,7 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { Heartbeats } from "../../../lib/wire/gen/heartbeats_pb.ts";
 import { EdgeCalls } from "../../../lib/wire/gen/node_edge_pb.ts";
 import { PolicyCalls } from "../../../lib/wire/gen/node_policy_pb.ts";
+import { TaskCalls } from "../../../lib/wire/gen/node_tasks_pb.ts";
 import { channelTo, type NodeHandlers, nodeClient, provide } from "./channel.ts";
 import { callOver, serveConnection } from "./connection.ts";
 
@@ -18,10 +19,15 @@ interface Handlers {
   readonly find?: NodeHandlers<typeof PolicyCalls>["findParticipant"];
   /** Any service can be served, and this one has streams in both directions. */
   readonly exchange?: NodeHandlers<typeof Heartbeats>["exchange"];
+  readonly forward?: NodeHandlers<typeof TaskCalls>["forward"];
 }
 
 /** A node that has connected to a manager. */
-async function open({ find = () => ({}), exchange = async function* () {} }: Handlers) {
+async function open({
+  find = () => ({}),
+  exchange = async function* () {},
+  forward = async function* () {},
+}: Handlers) {
   const server = createServer({ noDelay: true }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const socket = connect({ port: (server.address() as AddressInfo).port, host: "127.0.0.1", noDelay: true });
@@ -30,8 +36,9 @@ async function open({ find = () => ({}), exchange = async function* () {} }: Han
   const channel = channelTo([
     provide(PolicyCalls, { findParticipant: find, listParticipants: () => ({}), waitForRules: () => ({}) }),
     provide(Heartbeats, { exchange }),
+    provide(TaskCalls, { forward, measureTasks: () => ({}) }),
   ]);
-  const node = serveConnection(socket, { services: [PolicyCalls, Heartbeats], channel });
+  const node = serveConnection(socket, { services: [PolicyCalls, Heartbeats, TaskCalls], channel });
   const manager = callOver(accepted as Socket);
   const policy = nodeClient(PolicyCalls, manager.channel);
   return {
@@ -162,6 +169,29 @@ test("a caller sends only as fast as the node reads, and holds up no other call"
   assert.ok(sent > 0 && sent <= 32, `${sent} of 256 were sent`);
   reading.resolve();
   assert.equal((await responses)[0]?.period?.seconds, BigInt(256 * chunk.length));
+});
+
+test("a call is complete when its responses are, while its caller still sends", async () => {
+  const data = Buffer.from(chunk);
+  using link = await open({
+    async *forward(requests) {
+      const first = await requests[Symbol.asyncIterator]().next();
+      for (let left = first.value?.data.length ?? 0; left > 0; left--) yield { data };
+    },
+  });
+  const call = async (count: number) => {
+    async function* requests() {
+      yield { data: Buffer.alloc(count) };
+      for (;;) yield { data };
+    }
+    let received = 0;
+    for await (const _response of nodeClient(TaskCalls, link.manager.channel).forward(requests(), signal)) {
+      received += 1;
+      await turn();
+    }
+    assert.equal(received, count);
+  };
+  for (let count = 0; count < 60; count += 4) await Promise.all([0, 1, 2, 3].map((more) => call(count + more)));
 });
 
 test("a cancelled stream of requests does not look complete to the node", async () => {

@@ -34,7 +34,7 @@ export function grpcChannel(sessions: Sessions, headers: Readonly<Record<string,
         async request(...request) {
           stream = await sessions.request(...request);
           // The library cancels with `close`. That ends the requests first, and they would look complete.
-          return Object.assign(stream, { close: reset }).on("error", () => {});
+          return Object.assign(stream, { close: reset, write: writeWhileOpen(stream) }).on("error", () => {});
         },
       },
     });
@@ -55,6 +55,16 @@ export function grpcChannel(sessions: Sessions, headers: Readonly<Record<string,
       reset();
     }
   };
+}
+
+/**
+ * A server that has responded resets the stream, so that the requests end. The library would fail the call at its next
+ * write, although responses are still to be read.
+ */
+function writeWhileOpen(stream: ClientHttp2Stream) {
+  const write = stream.write.bind(stream);
+  return (data: Uint8Array, encoding: BufferEncoding, done: (error?: Error | null) => void) =>
+    !stream.closed && write(data, encoding, (error) => stream.closed || done(error));
 }
 
 /** Serves every method of the services by the channel that is chosen for the call. */
