@@ -24,18 +24,23 @@ export interface ChangeContext {
 export async function connectNetwork(
   { networks, save }: ChangeContext,
   container: ContainerRecord,
-  request: EndpointRequest,
+  given: EndpointRequest,
   signal: AbortSignal,
 ): Promise<void> {
-  const network = await tryFind(networks, request.network);
-  const before = await withoutNetwork(networks, endpointsOf(container.spec), network ?? request.network);
+  const network = await tryFind(networks, given.network);
+  const before = await withoutNetwork(networks, endpointsOf(container.spec), network ?? given.network);
+  const earlier = endpointsOf(container.spec).find((endpoint) => !before.includes(endpoint));
+  const request = earlier === undefined ? given : addedTo(earlier, given);
   const isHosts = container.spec.networkMode === "host" && network?.spec.driver === "host";
-  const isInSettings = before.length < endpointsOf(container.spec).length;
-  const isMember = isHosts || (isInSettings && !isCutOff(networks, container, network));
+  const isMember = isHosts || (earlier !== undefined && !isCutOff(networks, container, network));
   if (!isMember) refuseUnconnectable(container, network);
   if (isMember && container.state.kind !== "running") {
     // compat: the settings for a network that a stopped container already has can be changed.
-    await saveAgain({ networks, save }, container, { request, before });
+    // It keeps its position, and so the name of its interface.
+    await checkChanged(networks, container, earlier === undefined ? [] : [request]);
+    await save({
+      endpoints: endpointsOf(container.spec).map((endpoint) => (endpoint === earlier ? request : endpoint)),
+    });
     return;
   }
   if (isMember && network?.scope === "swarm" && container.spec.task === undefined) {
@@ -109,28 +114,18 @@ function toStore(request: EndpointRequest, network: Network | undefined): Endpoi
   return isByName ? { ...request, isByName } : request;
 }
 
-/** Replaces the settings for a network. It keeps its position, and so the name of its interface. */
-async function saveAgain(
-  { networks, save }: ChangeContext,
-  container: ContainerRecord,
-  { request, before }: { readonly request: EndpointRequest; readonly before: readonly EndpointRequest[] },
-): Promise<void> {
-  const endpoints = endpointsOf(container.spec).map((endpoint) => {
-    if (before.includes(endpoint)) return endpoint;
-    return {
-      ...endpoint,
-      ipv4: request.ipv4 ?? endpoint.ipv4,
-      ipv6: request.ipv6 ?? endpoint.ipv6,
-      mac: request.mac ?? endpoint.mac,
-      aliases: [...new Set([...endpoint.aliases, ...request.aliases])],
-      links: [...new Set([...endpoint.links, ...request.links])],
-      driverOptions: { ...endpoint.driverOptions, ...request.driverOptions },
-      gatewayPriority: request.gatewayPriority === 0 ? endpoint.gatewayPriority : request.gatewayPriority,
-    };
-  });
-  const changed = endpoints.filter((endpoint) => !before.includes(endpoint));
-  await checkChanged(networks, container, changed);
-  await save({ endpoints });
+/** The settings for a network that a container has, with those of another request for it. */
+function addedTo(earlier: EndpointRequest, request: EndpointRequest): EndpointRequest {
+  return {
+    ...earlier,
+    ipv4: request.ipv4 ?? earlier.ipv4,
+    ipv6: request.ipv6 ?? earlier.ipv6,
+    mac: request.mac ?? earlier.mac,
+    aliases: [...new Set([...earlier.aliases, ...request.aliases])],
+    links: [...new Set([...earlier.links, ...request.links])],
+    driverOptions: { ...earlier.driverOptions, ...request.driverOptions },
+    gatewayPriority: request.gatewayPriority === 0 ? earlier.gatewayPriority : request.gatewayPriority,
+  };
 }
 
 /** The container's other endpoints are not checked: one whose network was removed must not hinder its replacement. */

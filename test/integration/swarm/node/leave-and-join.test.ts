@@ -21,7 +21,7 @@ test("a worker that leaves and joins again", async (t) => {
     await create("single", "--label", "weft.at-most-one=true");
     await create("job", "--mode", "replicated-job");
     const attached = ["--init", "--network", "cloth", "--ip", "10.8.0.99", "toolbox", "sleep", "1000"];
-    await lab.ok(2, "run", "-d", "--name", "stays", ...attached);
+    await lab.ok(2, "run", "-d", "--name", "stays", "--network-alias", "kept", ...attached);
     await eventually("all run", async () => (await statesOn("host2")).join() === "Running,Running,Running,Running");
     await lab.ok(1, "node", "update", "--availability", "active", "host1");
 
@@ -49,9 +49,10 @@ test("a worker that leaves and joins again", async (t) => {
     });
 
     await t.test("a container that has lost its overlay can be connected to it again", async () => {
-      await lab.ok(2, "network", "connect", "cloth", "stays");
-      await eventually("it reaches its peer", async () => {
-        return (await lab.docker(2, "exec", "stays", "ping", "-c", "1", "-W", "1", "peer")).code === 0;
+      // The peer has its former address.
+      await lab.ok(2, "network", "connect", "--ip", "10.8.0.98", "cloth", "stays");
+      await eventually("its peer reaches it by its alias", async () => {
+        return (await lab.docker(1, "exec", "peer", "ping", "-c", "1", "-W", "1", "kept")).code === 0;
       });
       assert.match((await lab.docker(2, "network", "connect", "cloth", "stays")).stderr, /already attached/);
     });
