@@ -107,6 +107,7 @@ export {
   usesImage,
 } from "./images/mod.ts";
 export { ensureDataDirectory } from "./lifecycle/data-directory.ts";
+export { linksOf } from "./lifecycle/directory.ts";
 export { killedExitCode, lostExit } from "./lifecycle/exit.ts";
 export { withLinkNames } from "./lifecycle/links.ts";
 export { mergeProcess } from "./lifecycle/merge.ts";

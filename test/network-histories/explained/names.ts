@@ -27,8 +27,9 @@ export const nameRules: readonly Rule[] = [
       const leadsToNamed = (line: string) => line.endsWith(` ${line.split("@")[0]}`);
       const isCurrent = (line: string) => isLink(line) && leadsToNamed(line);
       const isOnBridge = scene.containers.some((one) => one.name === callerOf({ key }) && one.networks.has("bridge"));
-      const isOld = (line: string) => isLink(line) && !(isOnBridge && isCurrent(line) && line.includes("@bridge"));
-      const isMissing = isOnBridge && hasLinkOnBridge(scene, callerOf({ key })) && !onlyIn(ours).some(isCurrent);
+      const isLinked = isOnBridge && hasLinkOnBridge(scene, callerOf({ key }));
+      const isOld = (line: string) => isLink(line) && !(isLinked && isCurrent(line) && line.includes("@bridge"));
+      const isMissing = isLinked && !onlyIn(ours).some(isCurrent);
       return !isMissing && onlyIn(theirs, ours).every(isOld) && onlyIn(ours, theirs).every(isCurrent);
     },
   },

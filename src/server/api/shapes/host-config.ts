@@ -1,4 +1,4 @@
-import { type ContainerRecord, type HostSpec, maskedPaths, readonlyPaths } from "../../../core/engine/mod.ts";
+import { type ContainerRecord, type HostSpec, linksOf, maskedPaths, readonlyPaths } from "../../../core/engine/mod.ts";
 import { getOwn, setOwn } from "../../../lib/base/records.ts";
 
 // Docker's defaults (recorded from 28.5) for fields that the client has left out.
@@ -88,7 +88,7 @@ export function completeHostConfig(record: ContainerRecord, facts: { readonly cg
     const isLeftOut = value === null || (value === "" && getOwn(out, field) !== undefined);
     if (!isLeftOut) setOwn(out, field, value);
   }
-  const isLinked = networkMode === "bridge" && host.links.length > 0;
+  const isLinked = linksOf(record.spec).length > 0;
   Object.assign(out, limitsOf(host), {
     AutoRemove: host.autoRemove,
     CgroupParent: host.cgroupParent,

@@ -186,6 +186,7 @@ test("containers and their networks", async (t) => {
       await lab.ok(1, "network", "disconnect", "bridge", "caller");
       await untilNames("");
       await lab.ok(1, "rename", "renamed", "target");
+      assert.equal(await lab.ok(1, "inspect", "-f", "{{.HostConfig.Links}}", "caller"), "[/target:/caller/alias]");
       await lab.ok(1, "network", "connect", "bridge", "caller");
       await untilNames("alias own target");
       await lab.ok(1, "rm", "-f", "target", "caller");
