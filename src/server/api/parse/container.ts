@@ -22,7 +22,7 @@ import { shownHostConfig } from "../shapes/host-config.ts";
 import type { ApiVersion } from "../version.ts";
 import { type Body, containerBody, type HostBody, hostConfigBody } from "./container-body.ts";
 import { parseEndpoint } from "./endpoints.ts";
-import { anything, decodeBody, withFieldNames } from "./go-json.ts";
+import { anything, decodeBody, decodeNamed, withFieldNames } from "./go-json.ts";
 import { parseHealthcheck } from "./healthcheck.ts";
 import { checkVolumesFrom, cleanPath, parseBind, parseMount, refuseDuplicates } from "./mounts.ts";
 import { asOfVersion } from "./old-clients.ts";
@@ -50,11 +50,10 @@ export function parseContainer(
   defaults: Defaults,
 ): { readonly spec: ContainerSpec; readonly warnings: readonly string[] } {
   if (json === undefined) throw invalid("invalid JSON: got EOF while reading request body");
-  const sent = decodeBody(containerBody, json);
+  const named = withFieldNames(containerBody, json ?? {});
+  const sent = decodeNamed(containerBody, named);
   if (Object.keys(json ?? {}).length === 0) throw invalid("config cannot be empty in order to create a container");
-  const raw = keepHostConfig.parse(
-    asOfVersion(withFieldNames(containerBody, json) as Readonly<Record<string, unknown>>, version),
-  );
+  const raw = keepHostConfig.parse(asOfVersion(named as Readonly<Record<string, unknown>>, version));
   const rawHost = raw.HostConfig ?? {};
   // No version changes the ports, and there may be too many to parse them twice.
   const body = containerBody.parse({ ...raw, ExposedPorts: null, HostConfig: null });

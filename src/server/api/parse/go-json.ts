@@ -11,7 +11,12 @@ export * from "../../../lib/wire/json/go-fields.ts";
  * @throws {EngineError} `invalid`, in Docker's words, if the value has another shape.
  */
 export function decodeBody<T>(schema: z.ZodType<T>, value: unknown, type = ""): T {
-  const result = schema.safeParse(withFieldNames(schema, value ?? {}), { reportInput: true });
+  return decodeNamed(schema, withFieldNames(schema, value ?? {}), type);
+}
+
+/** The same for a value that `withFieldNames` has returned. */
+export function decodeNamed<T>(schema: z.ZodType<T>, value: unknown, type = ""): T {
+  const result = schema.safeParse(value, { reportInput: true });
   if (result.success) return result.data;
   const issue = result.error.issues[0];
   const path = issue?.path ?? [];

@@ -83,6 +83,8 @@ async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
 
 async function createOne(call: Call, modules: ApiModules): Promise<Reply> {
   const body = checkListSizes(await call.json());
+  // Each pass over a range of ports may take tens of milliseconds.
+  await nextTurn();
   const control = modules.swarm.control();
   const accepted = acceptServiceLabels(parseServiceSpec(body), undefined, await modules.swarm.nodes());
   checkServiceLabelNames(accepted, { userAgent: call.headers["user-agent"] });
@@ -104,6 +106,7 @@ async function createOne(call: Call, modules: ApiModules): Promise<Reply> {
 async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const { query } = call;
   const body = await call.json();
+  await nextTurn();
   const control = modules.swarm.control();
   const parsed = parseServiceSpec(body);
   const version = parseObjectVersion("service", query.text("version"));
