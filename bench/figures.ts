@@ -1,5 +1,4 @@
 // Medians and spreads, and the table of ratios.
-import { valueFor } from "../src/lib/base/groups.ts";
 import type { Engine } from "./engines.ts";
 
 export interface Row {
@@ -23,7 +22,7 @@ export interface Row {
 export function valuesOf(row: Row, { name, commit }: Pick<Engine, "name" | "commit">): number[] {
   if (commit === undefined) return row[name];
   row.earlier ??= new Map();
-  return valueFor(row.earlier, commit, () => []);
+  return row.earlier.getOrInsertComputed(commit, () => []);
 }
 
 export function quantile(values: readonly number[], q: number): number {

@@ -5,7 +5,6 @@ import { formatChanges } from "../../src/clients/cli/deploy-output.ts";
 import { unfinishedRelease } from "../../src/clients/deploy/mod.ts";
 import { stackOf } from "../../src/clients/deploy/testing.ts";
 import { recentReleases } from "../../src/features/doctor/swarm/recent-releases.ts";
-import { valueFor } from "../../src/lib/base/groups.ts";
 import { checkRelease } from "./release-cases.ts";
 import { type Program, ReleaseWorld } from "./release-world.ts";
 
@@ -108,7 +107,7 @@ test("waiting for ports and for last requests does not count against the timeout
   await deploy("old");
   const endsMs = new Map<string, number>();
   world.swarm.clings = ({ id }) =>
-    world.swarm.clock.now() < valueFor(endsMs, id, () => world.swarm.clock.now() + 30_000);
+    world.swarm.clock.now() < endsMs.getOrInsertComputed(id, () => world.swarm.clock.now() + 30_000);
   assert.equal((await deploy("new")).exit, 0, world.lines.join("\n"));
 });
 

@@ -1,7 +1,6 @@
 // Small sites, each with a network and a service. They are made through the API, which costs far less than commands.
 import assert from "node:assert/strict";
 import * as z from "zod";
-import { valueFor } from "../../src/lib/base/groups.ts";
 import { makeCertificate } from "../../src/lib/base/testing-certificate.ts";
 import { callDocker } from "../support/call-docker.ts";
 import type { TestLab } from "../support/lab.ts";
@@ -25,7 +24,7 @@ const certificates = new Map<string, string>();
 /** Each is made once, so a benchmark can make them before it measures. */
 export function certificateOf(site: string, serial: number): string {
   const make = () => makeCertificate({ names: [`DNS:${hostNameOf(site)}`], serial, days: 60 + serial }).pem;
-  return valueFor(certificates, `${site} ${serial}`, make);
+  return certificates.getOrInsertComputed(`${site} ${serial}`, make);
 }
 
 /** Gives all hosts the same toolbox. @returns its id, for which no engine asks a registry. */

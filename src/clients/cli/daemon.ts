@@ -6,7 +6,6 @@ import { pipeline } from "node:stream/promises";
 import { setTimeout } from "node:timers/promises";
 import { EngineError, messageOf, toErrorCode } from "../../lib/base/errors.ts";
 import { allVisible, visible } from "../../lib/base/foreign-text.ts";
-import { valueFor } from "../../lib/base/groups.ts";
 import { installation } from "../../lib/base/installation.ts";
 import { parseJsonObject } from "../../lib/base/json.ts";
 import { hostPaths } from "../host/socket/mod.ts";
@@ -86,7 +85,7 @@ async function reach(
   const request = { path: "/info", timeoutMs: wanted.timeoutMs || 2 * responseTimeoutMs };
   const readInfo = async (at: Endpoint) => (await responseOf(await sendToEndpoint(request, at, signal))) as ManagerInfo;
   const choose = () => chooseManager(own, { swarm, readInfo }, signal);
-  return await forgettingLogin(environment, valueFor(logins, own.name, choose));
+  return await forgettingLogin(environment, logins.getOrInsertComputed(own.name, choose));
 }
 
 /** After a failure the next request looks for a manager again. The failed one is not repeated, because it may have run. */

@@ -7,7 +7,6 @@ import querystring from "node:querystring";
 import type { Duplex } from "node:stream";
 import type { SecureContextOptions } from "node:tls";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
-import { valueFor } from "../../lib/base/groups.ts";
 import { installation } from "../../lib/base/installation.ts";
 import { pathExists } from "../../lib/base/missing.ts";
 import { quoteForShell, sshArguments } from "../../lib/base/ssh.ts";
@@ -94,7 +93,7 @@ function overSsh(url: URL, swarm: KnownSwarm | undefined): Endpoint {
   const socket = path.length > 1 ? ["--host", quoteForShell(`unix://${path}`)] : [];
   const login = sshArguments(url, (swarm?.managers.length ?? 0) > 1 ? failoverSeconds : undefined);
   const command = ["docker", ...socket, "system", "dial-stdio"];
-  const endpoint = valueFor(sshEndpoints, url.href, () => {
+  const endpoint = sshEndpoints.getOrInsertComputed(url.href, () => {
     const connections = new DaemonConnections({ login, command, socketPath: path.length > 1 ? path : dockerSocket });
     return sshEndpoint(url.href, () => connections.connect());
   });

@@ -1,6 +1,5 @@
 import { KeyedMutex } from "../../lib/base/async.ts";
 import type { Clock } from "../../lib/base/clock.ts";
-import { valueFor } from "../../lib/base/groups.ts";
 import { type Daemon, weftClient } from "./daemon.ts";
 import type { Details } from "./model.ts";
 
@@ -38,7 +37,7 @@ export class NetworkChecks {
   /** Callers share a running reading, and one that has just ended. */
   network(id: string): Promise<Details["network"]> {
     for (const [key, { expiresAt }] of this.#readings) if (expiresAt <= this.#clock.now()) this.#readings.delete(key);
-    return valueFor(this.#readings, id, () => {
+    return this.#readings.getOrInsertComputed(id, () => {
       const reading = {
         expiresAt: Number.POSITIVE_INFINITY,
         reply: this.#client()

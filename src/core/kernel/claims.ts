@@ -1,4 +1,3 @@
-import { valueFor } from "../../lib/base/groups.ts";
 import { networkOf } from "../../lib/base/ip.ts";
 import {
   type KernelObject,
@@ -72,7 +71,7 @@ export class Claims {
 
   record(unit: string, object: KernelObject, sure: boolean): void {
     const key = objectKey(object);
-    const owned = valueFor(this.#units, unit, () => new Map<string, Claim>());
+    const owned = this.#units.getOrInsertComputed(unit, () => new Map<string, Claim>());
     const known = owned.get(key);
     if (known?.object === object) {
       known.sure = sure;
@@ -81,19 +80,18 @@ export class Claims {
     if (known !== undefined) this.#unindex(known);
     const claim: Claim = { unit, key, object, sure, leaving: false };
     owned.set(key, claim);
-    valueFor(this.#byKey, key, () => new Set<Claim>()).add(claim);
-    for (const tag of tagsOf(object)) valueFor(this.#byTag, tag, () => new Set<Claim>()).add(claim);
+    this.#byKey.getOrInsertComputed(key, () => new Set<Claim>()).add(claim);
+    for (const tag of tagsOf(object)) this.#byTag.getOrInsertComputed(tag, () => new Set<Claim>()).add(claim);
     if (object.kind === "nft-elements") {
       const { group } = object;
       const of = tableKey(object.ns, group.family, group.table);
-      valueFor(this.#groups, of, () => new Map<string, NftElements>()).set(key, group);
+      this.#groups.getOrInsertComputed(of, () => new Map<string, NftElements>()).set(key, group);
     }
     if (object.kind !== "nft-element") return;
     const { family, table } = object.element;
-    valueFor(this.#elements, tableKey(object.ns, family, table), () => new Map<string, NftElement>()).set(
-      key,
-      object.element,
-    );
+    this.#elements
+      .getOrInsertComputed(tableKey(object.ns, family, table), () => new Map<string, NftElement>())
+      .set(key, object.element);
   }
 
   forget(unit: string, object: KernelObject): void {

@@ -1,5 +1,4 @@
 // Puts the nftables elements among some objects into groups, which cost much less than an object for each. Pure.
-import { valueFor } from "../../lib/base/groups.ts";
 import { type KernelObject, type Netns, type NftElement, nsKey } from "./model.ts";
 
 export type Group = Extract<KernelObject, { readonly kind: "nft-elements" }>;
@@ -38,7 +37,7 @@ export function inGroups(name: string, parts: ReadonlyMap<string, Part>): readon
   const groups = new Map<string, Map<string, readonly NftElement[]>>();
   for (const [partName, { tables }] of parts) {
     for (const { ns, family, table, elements } of tables) {
-      const inTable = valueFor(groups, `${nsKey(ns)} ${family} ${table}`, () => {
+      const inTable = groups.getOrInsertComputed(`${nsKey(ns)} ${family} ${table}`, () => {
         const group = { family, table, name, parts: new Map<string, readonly NftElement[]>() };
         objects.push({ kind: "nft-elements", ns, group });
         return group.parts;

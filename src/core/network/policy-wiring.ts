@@ -1,4 +1,3 @@
-import { valueFor } from "../../lib/base/groups.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import { type BridgeDefaults, bridgeName } from "./drivers/bridge/desired.ts";
 import { parseBridgeOptions } from "./drivers/bridge/options.ts";
@@ -18,7 +17,7 @@ export function newNetworkPolicy(
   const { kernel, onFlows = () => {}, bridgeModule = brNetfilter } = options;
   const known = new WeakMap<Network, { readonly bridges: readonly string[]; readonly isOurs: boolean }>();
   const bridgeOf = (network: Network) =>
-    valueFor(known, network, () => {
+    known.getOrInsertComputed(network, () => {
       const name = bridgeName(network, defaults);
       const isNamed = parseBridgeOptions(network.spec.options).bridgeName !== undefined;
       return {

@@ -1,5 +1,4 @@
 import { messageOf } from "../../lib/base/errors.ts";
-import { valueFor } from "../../lib/base/groups.ts";
 import type { Secret } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { asServed, type ProxyCertificate, readCertificate } from "./certificates.ts";
 import { secretsOf } from "./labels/certificate.ts";
@@ -43,7 +42,7 @@ export async function readKnownCertificates(
   const { named } = routeTable(services);
   const secrets = new Map((await control.secrets()).map((secret) => [secret.id, secret]));
   const labelled = [...secrets.values()].filter(isCertificate).map(({ id }) => id);
-  const read = valueFor(cache, control, () => new Map<string, Parsed>());
+  const read = cache.getOrInsertComputed(control, () => new Map<string, Parsed>());
   for (const id of read.keys()) if (!secretsOf(id).every((part) => secrets.has(part))) read.delete(id);
   // The two secrets of one certificate may have the label too, so that a service may use them.
   const halves = new Set([...named.keys()].flatMap(secretsOf)).difference(named);

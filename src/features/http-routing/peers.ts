@@ -1,5 +1,4 @@
 import { create } from "@bufbuild/protobuf";
-import { valueFor } from "../../lib/base/groups.ts";
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { EndpointSpecSchema } from "../../lib/wire/gen/swarm_specs_pb.ts";
 import { isSameEndpointSpec } from "../../swarm/shared/mod.ts";
@@ -30,7 +29,7 @@ const links = new WeakMap<Service, readonly string[]>();
 
 /** The names by which middlewares of other services find the service. Cheap. */
 function linksOf(service: Service): readonly string[] {
-  return valueFor(links, service, () => {
+  return links.getOrInsertComputed(service, () => {
     const hosts = [nameOf(service), ...attachmentsOf(service).flatMap(({ aliases }) => aliases)];
     return [...new Set([...hosts.map(hostLink), ...traefikLinks(service.spec?.annotations?.labels ?? {}).provided])];
   });

@@ -1,5 +1,4 @@
 // The requests of each route, as one node has counted them.
-import { valueFor } from "../../lib/base/groups.ts";
 
 /** `other` is mostly for requests whose client left before the response. */
 export const statusClasses = ["1xx", "2xx", "3xx", "4xx", "5xx", "other"] as const;
@@ -99,7 +98,7 @@ export class TrafficTotals {
   add(traffic: RouteTraffic): void {
     const key = trafficKey(traffic);
     if (!this.#isServed(key)) return;
-    const totals = valueFor(this.#totals, key, () => ({ responses: noResponses, latency: noLatency }));
+    const totals = this.#totals.getOrInsertComputed(key, () => ({ responses: noResponses, latency: noLatency }));
     totals.responses = countsOf((status) => totals.responses[status] + traffic.responses[status]);
     if (traffic.latency.samples > 0) totals.latency = traffic.latency;
   }

@@ -1,6 +1,5 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { messageOf } from "../../lib/base/errors.ts";
-import { valueFor } from "../../lib/base/groups.ts";
 import { internalErrorPrefix } from "../../lib/base/isolate.ts";
 import { readLabel } from "../../lib/base/labels/read.ts";
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
@@ -67,7 +66,7 @@ const serviceDialects = new WeakMap<Service, { readonly hasDocker: boolean; read
  * @param proxies the settings of all sets of proxies. Without them, labels that only some sets read count as well.
  */
 export function isRouted(service: Service, proxies?: readonly ProxySettings[]): boolean {
-  const dialects = valueFor(serviceDialects, service, () => {
+  const dialects = serviceDialects.getOrInsertComputed(service, () => {
     const labels = service.spec?.annotations?.labels ?? {};
     return { hasDocker: hasDockerLabels(labels), hasTraefik: hasTraefik(labels) };
   });

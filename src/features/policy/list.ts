@@ -11,7 +11,6 @@ import {
   sides,
 } from "../../core/network/mod.ts";
 import { EngineError } from "../../lib/base/errors.ts";
-import { valueFor } from "../../lib/base/groups.ts";
 import { nearestName } from "../../lib/base/nearest-name.ts";
 import { describeMissingNodes } from "../../lib/problems/mod.ts";
 import { unknownGatewayWarnings } from "../edge/mod.ts";
@@ -140,7 +139,7 @@ function byWorkload(flows: readonly Flow[]): ReadonlyMap<string, readonly Flow[]
   const groups = new Map<string, Flow[]>();
   for (const flow of flows) {
     const ends = [flow.from, flow.to].filter(({ kind }) => kind === "service" || kind === "container");
-    for (const name of new Set(ends.map(nameOf))) valueFor(groups, name, () => []).push(flow);
+    for (const name of new Set(ends.map(nameOf))) groups.getOrInsertComputed(name, () => []).push(flow);
   }
   return groups;
 }

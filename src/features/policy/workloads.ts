@@ -1,6 +1,5 @@
 import { type ContainerRecord, userLabelsOf } from "../../core/engine/mod.ts";
 import { containerWorkload, type Networks, type Participant, peerSandboxName } from "../../core/network/mod.ts";
-import { valueFor } from "../../lib/base/groups.ts";
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { aliasesOf, isOneOff, workloadOfService } from "../../swarm/shared/mod.ts";
 import { peerKind } from "../edge/mod.ts";
@@ -39,7 +38,7 @@ export function listContainers({ containers }: WorkloadSources): readonly Named[
     .list()
     .filter(({ spec }) => !("com.docker.swarm.task.id" in spec.labels))
     .map((record) =>
-      valueFor(named, record, () => ({
+      named.getOrInsertComputed(record, () => ({
         identity: containerWorkload(record.id, record.name, userLabelsOf(record)).identity,
         aliases: record.spec.endpoints.flatMap(({ aliases }) => aliases),
       })),

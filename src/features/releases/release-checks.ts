@@ -1,6 +1,5 @@
 // The leader checks each blue-green update, with or without a client: it gathers the facts, and applies the verdict.
 
-import { valueFor } from "../../lib/base/groups.ts";
 import { type ComparedPage, describeWorse, requestsOf, verdictOf } from "../../lib/release-rules/mod.ts";
 import type { ReleasesView } from "../../swarm/manager/mod.ts";
 import { awaitsSwitch, leaderVerdictOn, ReconcileLoop } from "../../swarm/shared/mod.ts";
@@ -27,7 +26,7 @@ export function checkReleases(options: Options): Disposable {
   const comparers = new Map<string, RequestComparer>();
 
   function startLoop(id: string): ReconcileLoop {
-    const comparer = valueFor(comparers, id, () => new RequestComparer(objects, proxies.countRequests));
+    const comparer = comparers.getOrInsertComputed(id, () => new RequestComparer(objects, proxies.countRequests));
     const round = async () => {
       const view = viewOf(objects, id);
       if (view === undefined) return;

@@ -1,7 +1,6 @@
 // Names the ends of calls by their addresses.
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { valueFor } from "../../lib/base/groups.ts";
 import type { Service, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
 import { nameOfNode, slotName, stateOf, virtualIpsOf } from "../../swarm/shared/mod.ts";
@@ -84,7 +83,7 @@ export async function readSwarmEnds(swarm: TrafficSwarm): Promise<SwarmEnds> {
 
   const changes = new Map<string, number[]>();
   const note = (key: string, { meta }: Service | Task) => {
-    if (meta?.updatedAt !== undefined) valueFor(changes, key, () => []).push(timestampMs(meta.updatedAt));
+    if (meta?.updatedAt !== undefined) changes.getOrInsertComputed(key, () => []).push(timestampMs(meta.updatedAt));
   };
   // The tasks of a service that is scaled down leave no record.
   for (const service of services) note(serviceNames.get(service.id) ?? "", service);

@@ -4,7 +4,6 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import type { DataPath, Network, NetworkSpec, Reattachment, SwarmNetworks } from "../../core/network/mod.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
-import { valueFor } from "../../lib/base/groups.ts";
 import type { Cidr, IpAddress } from "../../lib/base/ip.ts";
 import type { Log } from "../../lib/base/log.ts";
 import type { Network as NetworkObject } from "../../lib/wire/gen/swarm_objects_pb.ts";
@@ -32,7 +31,7 @@ const decodedLists = new WeakMap<readonly NetworkObject[], readonly Network[]>()
 
 /** Each lookup of a network by name lists them all. */
 function decodeOnce(object: NetworkObject): Network {
-  return valueFor(decoded, object, () => decodeNetwork(object));
+  return decoded.getOrInsertComputed(object, () => decodeNetwork(object));
 }
 
 export interface SwarmNetworksOptions {
@@ -90,7 +89,7 @@ export class ClusterNetworks implements SwarmNetworks {
 
   list(): readonly Network[] {
     const objects = this.#options.managing()?.control.networks() ?? [];
-    return valueFor(decodedLists, objects, () => objects.map(decodeOnce));
+    return decodedLists.getOrInsertComputed(objects, () => objects.map(decodeOnce));
   }
 
   find(networkId: string): Network | undefined {

@@ -1,7 +1,6 @@
 import { nameOfApiNode } from "../../../lib/base/api-node.ts";
 import { both } from "../../../lib/base/async.ts";
 import { overwriteLabel } from "../../../lib/base/content-manifest.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { VolumeStatus } from "../../../server/api/contract/mod.ts";
 import { type FileKind, mountsOf, oneOffLabel, stackLabel, takesPortsLabel } from "../stack/model.ts";
@@ -69,12 +68,14 @@ const servicesByName = new WeakMap<readonly Service[], ReadonlyMap<string, reado
 const tasksByService = new WeakMap<readonly Task[], ReadonlyMap<string | undefined, readonly Task[]>>();
 
 export function findService({ services }: Pick<StackState, "services">, name: string): Service | undefined {
-  const byName = valueFor(servicesByName, services, () => Map.groupBy(services, ({ Spec }) => Spec.Name));
+  const byName = servicesByName.getOrInsertComputed(services, () => Map.groupBy(services, ({ Spec }) => Spec.Name));
   return byName.get(name)?.[0];
 }
 
 export function tasksOf(state: StackState, name: string): readonly Task[] {
-  const byService = valueFor(tasksByService, state.tasks, () => Map.groupBy(state.tasks, ({ ServiceID }) => ServiceID));
+  const byService = tasksByService.getOrInsertComputed(state.tasks, () =>
+    Map.groupBy(state.tasks, ({ ServiceID }) => ServiceID),
+  );
   return byService.get(findService(state, name)?.ID) ?? [];
 }
 

@@ -1,6 +1,5 @@
 // Moves a port of the routing mesh to another service without closing it. Both have it until the release has passed its
 // checks, so the order of their updates does not matter, and a rollback finds the port where it was.
-import { valueFor } from "../../../lib/base/groups.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { ResponseOf } from "../../../server/api/contract/mod.ts";
 import type { DockerApi, Service } from "../observe/docker-api.ts";
@@ -112,5 +111,7 @@ function meshPortsOf({ EndpointSpec }: ServiceSpec): readonly Port[] {
 const publishedBySpec = new WeakMap<ServiceSpec, ReadonlySet<string>>();
 
 function publishes(spec: ServiceSpec, port: Port): boolean {
-  return valueFor(publishedBySpec, spec, () => new Set(meshPortsOf(spec).map(describePort))).has(describePort(port));
+  return publishedBySpec
+    .getOrInsertComputed(spec, () => new Set(meshPortsOf(spec).map(describePort)))
+    .has(describePort(port));
 }

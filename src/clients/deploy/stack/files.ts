@@ -2,7 +2,6 @@
 
 import { createHash, scryptSync } from "node:crypto";
 import { posix } from "node:path";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { spellLabels } from "../../../lib/base/weft-0.8/label-spellings.ts";
 import type { LocalFile } from "../compose/local-paths.ts";
 import type { ComposeFile, ComposeService } from "../compose/model.ts";
@@ -79,9 +78,11 @@ function addFile({ kind, name, data, file }: NewFile, { project, files }: Transl
   const salt = JSON.stringify([project.name, name, file.labels, file.template_driver]);
   const digest = createHash("sha256").update(salt).update(data).digest();
   // Names are listed to more people than may read secrets. A slow hash keeps them from trying passwords against it.
-  const slowHashes = valueFor(slowHashesByStack, files, () => new Map<string, Buffer>());
+  const slowHashes = slowHashesByStack.getOrInsertComputed(files, () => new Map<string, Buffer>());
   const hash =
-    kind === "secret" ? valueFor(slowHashes, digest.toString("hex"), () => scryptSync(data, salt, 6)) : digest;
+    kind === "secret"
+      ? slowHashes.getOrInsertComputed(digest.toString("hex"), () => scryptSync(data, salt, 6))
+      : digest;
   const base = name.replace(/[^\w.-]/g, "-").slice(0, maxBaseLength);
   const Name = `${base}_${hash.toString("hex", 0, 6)}`;
   const spec = {

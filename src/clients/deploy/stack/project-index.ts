@@ -1,5 +1,4 @@
 // The references between a project's services, found once instead of for each service. Pure.
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { ComposeMount, ComposeService, ComposeVolume, Project } from "../compose/model.ts";
 
 interface MountingService {
@@ -24,7 +23,7 @@ interface ProjectIndex {
 const indexes = new WeakMap<Project, ProjectIndex>();
 
 export function indexOf(project: Project): ProjectIndex {
-  return valueFor(indexes, project, () => {
+  return indexes.getOrInsertComputed(project, () => {
     const { services, volumes } = project;
     const all = [...services.values()];
     const dependencies = all.flatMap(({ depends_on: others = {} }) => Object.entries(others));
@@ -36,7 +35,7 @@ export function indexOf(project: Project): ProjectIndex {
     const linkAliases = new Map<string, string[]>();
     for (const link of all.flatMap(({ links = [] }) => links)) {
       const [target = "", alias] = link.split(":");
-      if (alias !== undefined) valueFor(linkAliases, target, () => []).push(alias);
+      if (alias !== undefined) linkAliases.getOrInsertComputed(target, () => []).push(alias);
     }
     return {
       positions: new Map(services.keys().map((name, position) => [name, position])),

@@ -1,8 +1,8 @@
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { FlowEnd } from "../../../server/api/mod.ts";
 import { isGatewayName, isPeerName } from "./plain-containers.ts";
 import type { Index, Member } from "./state.ts";
 import { isInSubnet } from "./subnets.ts";
+import { valueFor } from "./value-for.ts";
 
 /** A caller or callee on the traffic page. */
 export interface End {

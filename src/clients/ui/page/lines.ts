@@ -1,8 +1,8 @@
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { Finding, Flow } from "../../../server/api/mod.ts";
 import { type End, Ends, outside } from "./ends.ts";
 import type { Index } from "./state.ts";
 import { addFigures, type Figures, noFigures } from "./traffic.ts";
+import { valueFor } from "./value-for.ts";
 
 /** The connections from one place to another, with their traffic. `from` is the side that opens them. */
 export interface Line {

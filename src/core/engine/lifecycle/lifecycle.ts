@@ -2,7 +2,6 @@
 import { KeyedMutex, withSignal } from "../../../lib/base/async.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { newHexId } from "../../../lib/base/ids.ts";
 import type { ContainerRecord } from "../model.ts";
 import { sigkill } from "../signals.ts";
@@ -259,7 +258,7 @@ export class Lifecycle {
           if (!container.isRunning) return;
           const stop = () =>
             this.stopping.stop(container, {}, signal).finally(() => this.#finalStops.delete(container));
-          await withSignal(valueFor(this.#finalStops, container, stop), signal);
+          await withSignal(this.#finalStops.getOrInsertComputed(container, stop), signal);
         } catch (error) {
           this.#context.log.warn("cannot stop a container", { container: container.id, error });
         }

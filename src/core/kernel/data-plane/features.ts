@@ -1,6 +1,5 @@
 // Finds out what rules may contain on this host. Each feature is tried, because distributions backport and restrict.
 import { EngineError } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { isFeatureDisabled } from "../disabled-features.ts";
 import type { Kernel } from "../kernel.ts";
 import { chain } from "./rules.ts";
@@ -11,7 +10,7 @@ type Checker = Pick<Kernel, "tableError">;
 function probe(body: string, refusal: string): (kernel: Checker) => boolean {
   const known = new WeakMap<Checker, boolean>();
   const table = { family: "ip", name: "weft-probe", body } as const;
-  return (kernel) => valueFor(known, kernel, () => kernel.tableError(table)?.includes(refusal) !== true);
+  return (kernel) => known.getOrInsertComputed(kernel, () => kernel.tableError(table)?.includes(refusal) !== true);
 }
 
 const acceptsHeaderWrites = probe(chain("probe", ["udp dport set 1"]), "not permitted");

@@ -1,5 +1,4 @@
 import { randomInt } from "node:crypto";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { errno } from "../ffi/errno.ts";
 import { KernelError } from "../kernel.ts";
 import type { NftElement, NftTable } from "../model.ts";
@@ -115,7 +114,10 @@ export class NftApplier {
    * the listings after it. Each is reported once.
    */
   #takeOutdated(step: NftStep, carried: readonly NftElement[]): readonly NftElement[] {
-    const inherited = valueFor(this.#inherited, this.#namespaces.get(step.ns), () => new Map<string, NftElement>());
+    const inherited = this.#inherited.getOrInsertComputed(
+      this.#namespaces.get(step.ns),
+      () => new Map<string, NftElement>(),
+    );
     for (const element of carried) if (element.value !== undefined) inherited.set(elementId(element), element);
     if (inherited.size === 0) return [];
 

@@ -1,4 +1,4 @@
-import { leaveGroup, valueFor } from "../../../lib/base/groups.ts";
+import { leaveGroup } from "../../../lib/base/groups.ts";
 import { type Change, Collection, type Seal, type Store } from "../../../lib/store/mod.ts";
 import { TakenAddresses } from "../ipam/taken-addresses.ts";
 import type { Endpoint, Network } from "../model.ts";
@@ -66,7 +66,7 @@ export class Catalogue {
     const { network } = record;
     this.#hide(network.id);
     this.#networks.set(network.id, record);
-    valueFor(this.#byName, network.spec.name, () => new Map()).set(network.id, network);
+    this.#byName.getOrInsertComputed(network.spec.name, () => new Map()).set(network.id, network);
   }
 
   #hide(id: string): void {
@@ -109,8 +109,8 @@ export class Catalogue {
     this.takenOn(endpoint.networkId).add(endpoint);
     if (before !== undefined) this.takenOn(before.networkId).delete(before);
     this.#endpoints.set(endpoint.id, endpoint);
-    valueFor(this.#byNetwork, endpoint.networkId, () => new Map()).set(endpoint.id, endpoint);
-    valueFor(this.#bySandbox, endpoint.sandboxId, () => new Map()).set(endpoint.id, endpoint);
+    this.#byNetwork.getOrInsertComputed(endpoint.networkId, () => new Map()).set(endpoint.id, endpoint);
+    this.#bySandbox.getOrInsertComputed(endpoint.sandboxId, () => new Map()).set(endpoint.id, endpoint);
   }
 
   /** Gives an endpoint's addresses back, in memory. */

@@ -1,4 +1,4 @@
-import { leaveGroup, valueFor } from "../../../lib/base/groups.ts";
+import { leaveGroup } from "../../../lib/base/groups.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { OverlayPeer } from "../swarm.ts";
 
@@ -34,7 +34,7 @@ export class RemoteHosts {
     else {
       const endpoint = { network, peer };
       this.#endpoints.set(key, endpoint);
-      valueFor(this.#byHost, peer.vtep, () => new Map()).set(key, endpoint);
+      this.#byHost.getOrInsertComputed(peer.vtep, () => new Map()).set(key, endpoint);
     }
     return new Set([before?.vtep, peer?.vtep].filter((host) => host !== undefined));
   }

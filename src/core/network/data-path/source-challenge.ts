@@ -1,5 +1,4 @@
 import type { Clock } from "../../../lib/base/clock.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Random } from "../../../lib/base/random.ts";
@@ -99,7 +98,7 @@ export class SourceChallenge implements Disposable {
       for (const { path, address } of this.#targetsOn(host)) {
         try {
           const open = () => stack.use(openEcho({ path }, { onReply: () => {}, onUnsent }));
-          valueFor(sockets, path, open).send(address, data);
+          sockets.getOrInsertComputed(path, open).send(address, data);
         } catch (error) {
           onUnsent(address, error);
         }
@@ -118,7 +117,7 @@ export class SourceChallenge implements Disposable {
   #targetsOn(host: IpAddress): readonly { readonly path: string; readonly address: IpAddress }[] {
     const { remoteHosts, ownNamespaceOn } = this.#deps;
     const paths = new Map<string, string | undefined>();
-    const pathOf = ({ network: { id } }: RemoteEndpoint) => valueFor(paths, id, () => ownNamespaceOn(id));
+    const pathOf = ({ network: { id } }: RemoteEndpoint) => paths.getOrInsertComputed(id, () => ownNamespaceOn(id));
     const reachable = remoteHosts.endpointsOn(host).filter((one) => !one.network.isEncrypted && pathOf(one));
     const entries = reachable.filter(({ peer }) => peer.isEntry === true);
     const candidates = entries.length > 0 ? entries : reachable;

@@ -1,5 +1,4 @@
 import type { Clock } from "../../../lib/base/clock.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { type Query, rcode, responseCode } from "../../../lib/wire/dns/mod.ts";
 import { nsKey } from "../../kernel/mod.ts";
 import { maxUpstreams, type Upstream } from "./dns.ts";
@@ -184,5 +183,5 @@ const keys = new WeakMap<Upstream, string>();
 
 function keyOf(upstream: Upstream): string {
   const { address, zone = "", portHostOrder, from } = upstream;
-  return valueFor(keys, upstream, () => `${address}%${zone} ${portHostOrder} ${nsKey(from)}`);
+  return keys.getOrInsertComputed(upstream, () => `${address}%${zone} ${portHostOrder} ${nsKey(from)}`);
 }

@@ -1,6 +1,5 @@
 import { Hub } from "../../../lib/base/async.ts";
 import { Condition } from "../../../lib/base/condition.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { IpAddress, IpFamily } from "../../../lib/base/ip.ts";
 import type { ServiceTarget } from "../../../lib/wire/dns/mod.ts";
 import type { ServicePort } from "../model.ts";
@@ -30,11 +29,11 @@ export function openNameTable(): NameTable {
       if (isStarting || starting.has(endpoint)) remove(networkId, endpointId);
       const scope = isStarting ? startingScope(networkId, record.service.id) : networkId;
       if (isStarting) starting.set(endpoint, scope);
-      valueFor(networks, scope, () => new NetworkNames()).set(endpointId, record);
+      networks.getOrInsertComputed(scope, () => new NetworkNames()).set(endpointId, record);
       added.emit();
     },
     declare(networkId, serviceId, service) {
-      valueFor(networks, networkId, () => new NetworkNames()).declare(serviceId, service);
+      networks.getOrInsertComputed(networkId, () => new NetworkNames()).declare(serviceId, service);
       added.emit();
     },
     delete: remove,

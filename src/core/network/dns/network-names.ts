@@ -1,4 +1,4 @@
-import { leaveGroup, valueFor } from "../../../lib/base/groups.ts";
+import { leaveGroup } from "../../../lib/base/groups.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
 import { effectsOf, type Use } from "../task-traffic.ts";
 import type { DeclaredService, NameRecord, StackMember } from "./dns.ts";
@@ -53,7 +53,7 @@ class Entry {
 
   answerFor(stack: string | undefined): Answer {
     this.#answers ??= new Map();
-    return valueFor(this.#answers, stack, () => this.#compute(stack));
+    return this.#answers.getOrInsertComputed(stack, () => this.#compute(stack));
   }
 
   /** A service's name hides those of other stacks. An alias does not, because stacks may share one on purpose. */
@@ -103,7 +103,9 @@ export class NetworkNames {
       if (use !== "no") this.#add(endpointId, name, { ownerId, member, addresses, isFallback: use === "fallback" });
     }
     for (const reverseName of reverseNamesOf(record)) {
-      valueFor(this.#reverse, reverseName.address, () => new Map<string, ReverseName>()).set(endpointId, reverseName);
+      this.#reverse
+        .getOrInsertComputed(reverseName.address, () => new Map<string, ReverseName>())
+        .set(endpointId, reverseName);
     }
   }
 
@@ -119,8 +121,8 @@ export class NetworkNames {
 
   #add(id: string, name: string, given: Given): void {
     const key = name.toLowerCase();
-    valueFor(this.#entries, key, () => new Entry(key)).add(id, given);
-    valueFor(this.#keys, id, (): string[] => []).push(key);
+    this.#entries.getOrInsertComputed(key, () => new Entry(key)).add(id, given);
+    this.#keys.getOrInsertComputed(id, (): string[] => []).push(key);
   }
 
   delete(id: string): void {

@@ -1,6 +1,5 @@
 import { KeyedMutex } from "../../../lib/base/async.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { truth } from "../../../lib/base/labels/grammars.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { type Kernel, type Netns, nsKey } from "../../kernel/mod.ts";
@@ -81,7 +80,7 @@ export class SourceGuard {
     const { ns } = port;
     await this.#mutex.run(nsKey(ns), async () => {
       this.#ports.set(endpoint.id, port);
-      valueFor(this.#users, nsKey(ns), () => new Set<string>()).add(endpoint.id);
+      this.#users.getOrInsertComputed(nsKey(ns), () => new Set<string>()).add(endpoint.id);
       await kernel.reconcile(tableUnit(ns), [{ kind: "nft-table", ns, table: guardTable(ns) }], signal);
       const elements = portElements(endpoint, { ...port, mode: this.#modeOf(endpoint, port) });
       await kernel.reconcile(portUnit(endpoint.id), elements, signal);

@@ -1,7 +1,6 @@
 import { KeyedMutex } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import { type MeshContext, PortBlock, type PortBlockDeps } from "./port-block.ts";
 import type { KeysByBlock } from "./port-owners.ts";
@@ -46,7 +45,7 @@ export class PortBlocks {
   mark(ports: readonly KeysByBlock[]): void {
     const blocks = new Set<PortBlock>();
     for (const [name, keys] of ports.flatMap((some) => [...some])) {
-      const block = valueFor(this.#blocks, name, () => new PortBlock(this.#deps, this.#context, name));
+      const block = this.#blocks.getOrInsertComputed(name, () => new PortBlock(this.#deps, this.#context, name));
       block.mark(keys);
       blocks.add(block);
     }

@@ -1,6 +1,5 @@
 // The kernel objects for published ports of a service. The host's table forwards a port to the mesh's sandbox. There a
 // connection gets a bucket of the port's pool, and the bucket names a task. Pure.
-import { valueFor } from "../../../lib/base/groups.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
 import { type KernelObject, withRoundRobin } from "../../kernel/mod.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
@@ -68,7 +67,9 @@ export function ipv6CoverageOf(service: ServiceState): (key: string) => Ipv6Cove
   if (!service.backends.some(takesIpv6)) return () => "none";
   const known = new Map<string, Ipv6Coverage>();
   return (key) =>
-    valueFor(known, likenessOf(key, service), () => (tasksServing(key, service).every(takesIpv6) ? "all" : "some"));
+    known.getOrInsertComputed(likenessOf(key, service), () =>
+      tasksServing(key, service).every(takesIpv6) ? "all" : "some",
+    );
 }
 
 /** The tasks that take new connections to the port. During an update not all tasks have it. */

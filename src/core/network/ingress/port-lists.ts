@@ -1,7 +1,6 @@
 // Finds a port in the records of a service's tasks. Each record lists all ports, and the lists only differ during an
 // update. So equal lists are searched as one, and a port costs the same with one task and with a thousand. Pure.
 import { hash } from "node:crypto";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { ServicePort } from "../model.ts";
 import type { Backend, ServiceState } from "../services/service-table.ts";
 import { portKey } from "./mesh-port.ts";
@@ -22,7 +21,7 @@ const indexes = new WeakMap<readonly ServicePort[], PortList["ports"]>();
 const numbers = new WeakMap<readonly ServicePort[], ReadonlySet<number>>();
 
 export function portListsOf(service: ServiceState): readonly PortList[] {
-  return valueFor(listsByService, service, () => {
+  return listsByService.getOrInsertComputed(service, () => {
     const groups = Map.groupBy(service.backends, ({ ingressPorts }) => digestOf(ingressPorts));
     return [...groups].map(([digest, backends]) => ({
       digest,
@@ -59,15 +58,15 @@ export function backendsWith(key: string, service: ServiceState): readonly Backe
 
 /** The numbers of a task's published ports, in any protocol. */
 export function publishedNumbersOf(ports: readonly ServicePort[]): ReadonlySet<number> {
-  return valueFor(numbers, ports, () => new Set(ports.map(({ publishedPort }) => publishedPort)));
+  return numbers.getOrInsertComputed(ports, () => new Set(ports.map(({ publishedPort }) => publishedPort)));
 }
 
 function digestOf(ports: readonly ServicePort[]): string {
-  return valueFor(digests, ports, () => hash("sha256", JSON.stringify(ports)));
+  return digests.getOrInsertComputed(ports, () => hash("sha256", JSON.stringify(ports)));
 }
 
 function indexOf(ports: readonly ServicePort[]): PortList["ports"] {
-  return valueFor(indexes, ports, () => {
+  return indexes.getOrInsertComputed(ports, () => {
     const published = ports.filter(({ publishedPort }) => publishedPort > 0);
     return new Map(published.map((port) => [portKey(port), port]));
   });

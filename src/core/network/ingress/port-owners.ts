@@ -1,4 +1,3 @@
-import { valueFor } from "../../../lib/base/groups.ts";
 import { blockOf } from "../port-blocks.ts";
 import type { ServiceState } from "../services/service-table.ts";
 import { takesConnections } from "../task-traffic.ts";
@@ -33,7 +32,7 @@ export class PortOwners {
   /** Stores a service's state; returns the ports that may have changed. */
   put(service: ServiceState): readonly KeysByBlock[] {
     const { serviceId } = service;
-    const claimant = valueFor(this.#claimants, serviceId, () => ({
+    const claimant = this.#claimants.getOrInsertComputed(serviceId, () => ({
       service,
       digests: "",
       ports: new Map(),
@@ -80,7 +79,7 @@ export class PortOwners {
     const keys = new Map<string, string[]>();
     for (const [key, { protocol, publishedPort }] of ports) {
       if (!claimant.ports.has(key)) this.#claims.set(key, this.#claims.get(key)?.concat(claimant) ?? alone);
-      valueFor(keys, blockOf(protocol, publishedPort), () => []).push(key);
+      keys.getOrInsertComputed(blockOf(protocol, publishedPort), () => []).push(key);
     }
     claimant.ports = ports;
     claimant.keys = keys;

@@ -10,7 +10,6 @@
  * A task's start therefore adds a few elements, however many rules there are. Identities need a second register, the
  * packet's mark, which is only free in an overlay's namespace. On the host, members are exact addresses.
  */
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { IpFamily } from "../../../lib/base/ip.ts";
 import {
   addMark,
@@ -52,7 +51,7 @@ const tables = new Map<string, NftTable>();
 
 /** Without `writesHeaders` it cannot filter multicast by receiver (multicast.ts). */
 export function filterTable(kind: TableKind, { writesHeaders }: HeaderWrites): NftTable {
-  return valueFor(tables, `${kind} ${writesHeaders}`, () => {
+  return tables.getOrInsertComputed(`${kind} ${writesHeaders}`, () => {
     const rules = body(kind, { writesHeaders });
     return {
       family: "inet",

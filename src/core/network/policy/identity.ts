@@ -1,6 +1,5 @@
 import { hash } from "node:crypto";
 import * as z from "zod";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { type Identity, type Owner, type Workload, workloadSchema } from "../owner.ts";
 import type { ServicePort } from "../service-port.ts";
 import { closedLabels, isEnforcedOn, type Labels, policyLabelsIn } from "./labels.ts";
@@ -58,7 +57,7 @@ export function labelDigest(key: string, value: string): string {
 const digestsByLabels = new WeakMap<Labels, readonly string[]>();
 
 export function labelDigests(labels: Labels): readonly string[] {
-  return valueFor(digestsByLabels, labels, () =>
+  return digestsByLabels.getOrInsertComputed(labels, () =>
     Object.entries(labels)
       .map(([key, value]) => labelDigest(key, value))
       .sort(),

@@ -1,5 +1,4 @@
 import { EngineError } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { whyInvalid } from "../../../lib/base/labels/mistakes.ts";
 import { labelNamesOf, readLabel } from "../../../lib/base/labels/read.ts";
 import { type LabelName, labelTable } from "../../../lib/base/labels/table.ts";
@@ -44,7 +43,7 @@ function isNear(label: string): boolean {
 const policyLabelsByLabels = new WeakMap<Labels, Labels>();
 
 export function policyLabelsIn(labels: Labels): Labels {
-  return valueFor(policyLabelsByLabels, labels, () =>
+  return policyLabelsByLabels.getOrInsertComputed(labels, () =>
     Object.fromEntries(Object.entries(labels).filter(([label]) => isPolicyLabel(label))),
   );
 }

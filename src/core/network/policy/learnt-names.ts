@@ -1,6 +1,5 @@
 import * as z from "zod";
 import type { Clock } from "../../../lib/base/clock.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { anyAddress, type IpAddress, parseIp } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { Collection, type Seal, type Store } from "../../../lib/store/mod.ts";
@@ -121,8 +120,8 @@ export class LearntNames implements AsyncDisposable {
   /** Makes the pair the latest. @returns whether it is new. */
   #insert(pair: Pair): boolean {
     const { workloadId, name, address } = pair;
-    const learnt = valueFor(this.#workloads, workloadId, nothingLearnt);
-    const entry = valueFor(learnt.byName, name, () => ({ name, pairs: new Map(), rank: 0 }));
+    const learnt = this.#workloads.getOrInsertComputed(workloadId, nothingLearnt);
+    const entry = learnt.byName.getOrInsertComputed(name, () => ({ name, pairs: new Map(), rank: 0 }));
     this.#lastRank += 1;
     entry.rank = this.#lastRank;
 
@@ -130,7 +129,7 @@ export class LearntNames implements AsyncDisposable {
     if (known !== undefined) entry.pairs.delete(address);
     entry.pairs.set(address, known ?? pair);
 
-    const names = valueFor(learnt.byAddress, address, () => []);
+    const names = learnt.byAddress.getOrInsertComputed(address, () => []);
     if (known === undefined) learnt.size += 1;
     else names.splice(names.lastIndexOf(name), 1);
     names.push(name);

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { enterGroup, leaveGroup, valueFor } from "../../../lib/base/groups.ts";
+import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
 import type { Endpoint, Network } from "../model.ts";
@@ -145,7 +145,7 @@ export class Members {
     const known = this.#services.get(owner.id);
     if (known !== undefined || !owner.hasRules) return known;
     const identity = serviceIdentity({ id: owner.id, name: owner.id, labels: [] });
-    return valueFor(this.#unknown, owner, () => ({ identity, labels: closedLabels }));
+    return this.#unknown.getOrInsertComputed(owner, () => ({ identity, labels: closedLabels }));
   }
 
   /** The rules in force for a local endpoint; undefined if its container has no policy. */

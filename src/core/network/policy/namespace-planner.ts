@@ -1,4 +1,3 @@
-import { valueFor } from "../../../lib/base/groups.ts";
 import { contains, familyOf, formatCidr, type IpAddress, isUnspecified } from "../../../lib/base/ip.ts";
 import type { HeaderWrites, KernelObject, Netns, NftElement, NftTable } from "../../kernel/mod.ts";
 import { vethName } from "../drivers/bridge/desired.ts";
@@ -182,10 +181,10 @@ export class NamespacePlanner {
       });
       const older = state.olderConnections(member.endpoint.sandboxId);
       if (older.length > 0) {
-        const byEndpoint = valueFor(this.#olderElements, older, () => new Map());
+        const byEndpoint = this.#olderElements.getOrInsertComputed(older, () => new Map());
         parts.set(
           `older ${member.id}`,
-          valueFor(byEndpoint, member.id, () => olderElements(older, network)),
+          byEndpoint.getOrInsertComputed(member.id, () => olderElements(older, network)),
         );
       }
       for (const address of member.addresses) {
@@ -219,22 +218,21 @@ export class NamespacePlanner {
       let found: number | IpAddress = address;
       if (this.#ns !== "host") {
         const isListed = identityNumbers.has(identity.id);
-        found = valueFor(
-          identityNumbers,
+        found = identityNumbers.getOrInsertComputed(
           identity.id,
           () => this.#identityNumbers.get(identity.id) ?? this.#nextNumber(),
         );
         elements.push(filterElement(`identities${familyOf(address)}`, address, found));
         if (isListed) continue;
       }
-      for (const key of identityKeys(identity)) valueFor(byKey, key, () => []).push(found);
+      for (const key of identityKeys(identity)) byKey.getOrInsertComputed(key, () => []).push(found);
     }
     return { byKey, elements };
   }
 
   #addPublished(draft: Draft): void {
     for (const [name, ports] of draft.state.published) {
-      const block = valueFor(this.#plannedBlocks, ports, () => this.#planBlock(draft, ports));
+      const block = this.#plannedBlocks.getOrInsertComputed(ports, () => this.#planBlock(draft, ports));
       // Subjects keep their numbers while each plan has them.
       for (const port of block.samples) this.#clientsSubject(draft, port);
       draft.parts.set(`published ${name}`, block.elements);
@@ -247,8 +245,8 @@ export class NamespacePlanner {
     const samples: PortWithPolicy[] = [];
     for (const port of ports) {
       const { policy, protocol, hostAddress, hostPort } = port;
-      const ofPolicy = valueFor(subjects, policy, () => new Map<string, number>());
-      const subject = valueFor(ofPolicy, coveringRulesOf(port), () => {
+      const ofPolicy = subjects.getOrInsertComputed(policy, () => new Map<string, number>());
+      const subject = ofPolicy.getOrInsertComputed(coveringRulesOf(port), () => {
         samples.push(port);
         return this.#clientsSubject(draft, port);
       });
@@ -297,9 +295,11 @@ export class NamespacePlanner {
     },
   ): number {
     const idsOf = (lists: readonly RuleList[]) =>
-      lists.map((list) => `${list.stack}/${valueFor(this.#ruleNumbers, list.rules, () => this.#nextNumber())}`);
+      lists.map(
+        (list) => `${list.stack}/${this.#ruleNumbers.getOrInsertComputed(list.rules, () => this.#nextNumber())}`,
+      );
     const key = [name, rules.mode, idsOf(rules.inside), idsOf(rules.outside), rules.subnets.map(formatCidr)].join(" ");
-    return valueFor(subjects, key, () => {
+    return subjects.getOrInsertComputed(key, () => {
       const { members, names, narrow } = options;
       const make = () => {
         const lists = narrow?.(rules.outside);

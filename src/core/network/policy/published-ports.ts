@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from "node:util";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { anyAddress } from "../../../lib/base/ip.ts";
 import type { PortBinding, ServicePort } from "../model.ts";
 import type { Workload } from "../owner.ts";
@@ -52,7 +51,7 @@ export class PublishedPorts {
    */
   setOpen({ protocol, publishedPort }: Pick<ServicePort, "protocol" | "publishedPort">, next: OpenPort | undefined) {
     const block = blockOf(protocol, publishedPort);
-    const open = valueFor(this.#open, block, () => new Map<number, OpenPort>());
+    const open = this.#open.getOrInsertComputed(block, () => new Map<number, OpenPort>());
     const before = open.get(publishedPort);
     if (before?.serviceId === next?.serviceId && before?.port.targetPort === next?.port.targetPort) return [];
 
@@ -85,7 +84,9 @@ export class PublishedPorts {
 
     const openBlocks = sources.services.size > 0 ? this.#open.keys() : [];
     const names = new Set([...this.#configured.keys(), ...openBlocks, ...this.#ofContainers.keys()]);
-    return new Map(names.values().map((name) => [name, valueFor(this.#blocks, name, () => this.#portsIn(name))]));
+    return new Map(
+      names.values().map((name) => [name, this.#blocks.getOrInsertComputed(name, () => this.#portsIn(name))]),
+    );
   }
 
   #count(serviceId: string, change: number): void {

@@ -1,6 +1,5 @@
 // The grammar of a rule list (docs/network-policy.md): PEER[:PORT[-PORT][/PROTOCOL]] or PEER:icmp, separated by commas
 // or white space.
-import { valueFor } from "../../../lib/base/groups.ts";
 import { bitsOf, type Cidr, familyOf, formatCidr, networkOf, tryParseCidr, tryParseIp } from "../../../lib/base/ip.ts";
 
 /** A list of rules governs callers on a workload's networks, its own calls, or clients of its published ports. */
@@ -61,7 +60,7 @@ export function parseRules(side: Side, text: string): readonly Rule[] {
   if (entries.length === 1 && entries[0] === "none") return [];
   // Long lists name few peers, with many ports each.
   const peers = new Map<string, RulePeer>();
-  const peerOf = (peer: string) => valueFor(peers, peer, () => parsePeer(peer));
+  const peerOf = (peer: string) => peers.getOrInsertComputed(peer, () => parsePeer(peer));
   return entries.map((entry) => {
     try {
       const rule = ruleOf(split(entry), peerOf);

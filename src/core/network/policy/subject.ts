@@ -1,4 +1,3 @@
-import { valueFor } from "../../../lib/base/groups.ts";
 import { bitsOf, type Cidr, contains, familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import type { NftElement } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
@@ -68,7 +67,7 @@ export class Subject {
     for (const rules of new Set([...this.#inside, ...this.#outside])) {
       this.#portSets.set(
         rules,
-        valueFor(numbers, JSON.stringify(rules.ports), () => numbers.size),
+        numbers.getOrInsertComputed(JSON.stringify(rules.ports), () => numbers.size),
       );
     }
     this.#naming = this.#inside.filter(({ peer }) => peer.kind !== "cidr" && peer.kind !== "dns");
@@ -96,7 +95,7 @@ export class Subject {
     const found = new Map<number | IpAddress, PeerRules[]>();
     for (const rules of this.#naming) {
       const named = peerKeys(rules.peer, rules.stack, exists).flatMap((key) => members.get(key) ?? []);
-      for (const member of new Set(named)) valueFor(found, member, () => []).push(rules);
+      for (const member of new Set(named)) found.getOrInsertComputed(member, () => []).push(rules);
     }
     const covering = this.#covering;
     if (covering === undefined) return found;
@@ -104,7 +103,7 @@ export class Subject {
       const opening = known.flatMap((name) =>
         covering(name).filter(({ peer }) => opensAddress(peer, name, classOf(address, isHost))),
       );
-      if (opening.length > 0) valueFor(found, address, () => []).push(...opening);
+      if (opening.length > 0) found.getOrInsertComputed(address, () => []).push(...opening);
     }
     return found;
   }
@@ -117,7 +116,7 @@ export class Subject {
       if (rules.peer.kind !== "cidr") continue;
       const { address, prefix } = rules.peer.cidr;
       if (prefix < bitsOf(familyOf(address)) || subnets.some((subnet) => contains(subnet, address))) continue;
-      valueFor(listed, address, () => []).push(rules);
+      listed.getOrInsertComputed(address, () => []).push(rules);
       others.delete(rules);
     }
     return [
@@ -165,7 +164,7 @@ export class Subject {
 
   #portList(united: readonly PeerRules[]): number {
     const key = [...new Set(united.map((rules) => this.#portSets.get(rules)))].join();
-    return valueFor(this.#portLists, key, () => {
+    return this.#portLists.getOrInsertComputed(key, () => {
       const number = this.#nextNumber();
       const ports = united.flatMap((rules) => rules.ports);
       return { number, elements: portListElements(number, ports) };
@@ -178,7 +177,7 @@ function byPeer(lists: readonly RuleList[]): readonly PeerRules[] {
   for (const { stack, rules } of lists.length === 0 ? allowAll : lists) {
     for (const { peer, ports } of rules) {
       const make = (): PeerRules => ({ peer, stack, ports: [] });
-      valueFor(groups, `${stack ?? ""} ${formatRule({ peer })}`, make).ports.push(ports);
+      groups.getOrInsertComputed(`${stack ?? ""} ${formatRule({ peer })}`, make).ports.push(ports);
     }
   }
   return [...groups.values()];

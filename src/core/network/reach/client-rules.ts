@@ -1,4 +1,3 @@
-import { valueFor } from "../../../lib/base/groups.ts";
 import { familyOf, isUnspecified } from "../../../lib/base/ip.ts";
 import type { PortBinding } from "../model.ts";
 import { covers, formatRules, type PortWithPolicy, type RulePeer } from "../policy/mod.ts";
@@ -12,7 +11,7 @@ export function admittedClients(
   binding: PortBinding,
   ports: readonly PortWithPolicy[],
 ): readonly RulePeer[] | undefined {
-  const byNumber = valueFor(indexes, ports, () => Map.groupBy(ports, ({ hostPort }) => hostPort));
+  const byNumber = indexes.getOrInsertComputed(ports, () => Map.groupBy(ports, ({ hostPort }) => hostPort));
   const port = byNumber
     .get(binding.hostPort)
     ?.findLast(

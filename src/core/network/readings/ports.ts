@@ -1,5 +1,4 @@
 // Reads published ports: those of the routing mesh, and those that lead to one container of this host.
-import { valueFor } from "../../../lib/base/groups.ts";
 import { familyOf, formatHostPort, type IpAddress, isUnspecified, parseIp } from "../../../lib/base/ip.ts";
 import { rangesOf } from "../../../lib/base/port-ranges.ts";
 import type { Frontend } from "../../../lib/wire/gen/node_networks_pb.ts";
@@ -39,7 +38,7 @@ export async function readMeshPorts(
     const key = joined(port.protocol, port.publishedPort);
     const pool = pools.get(key) ?? "";
     const isOpen = turns.has(pool) && (hostRanges !== undefined || entries.has(key));
-    const { wanted, likeness } = valueFor(byBuckets, buckets, () => {
+    const { wanted, likeness } = byBuckets.getOrInsertComputed(buckets, () => {
       const wanted = new Set(buckets);
       return { wanted, likeness: `${service.serviceId} ${[...wanted].sort((a, b) => a.localeCompare(b))}` };
     });

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { leaveGroup, valueFor } from "../../../lib/base/groups.ts";
+import { leaveGroup } from "../../../lib/base/groups.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
 import type { NftElement, Translation } from "../../kernel/mod.ts";
 import { keepingFlows } from "../task-traffic.ts";
@@ -49,7 +49,7 @@ export class BalancedFamily {
     else this.#services.set(serviceId, service);
     for (const address of had) leaveGroup(this.#byAddress, address, serviceId);
     for (const address of has)
-      valueFor(this.#byAddress, address, () => new Map<string, Service>()).set(serviceId, service);
+      this.#byAddress.getOrInsertComputed(address, () => new Map<string, Service>()).set(serviceId, service);
     for (const address of new Set([...had, ...has])) this.#choose(address);
     const servedBefore = servedVirtualIps(before);
     return {

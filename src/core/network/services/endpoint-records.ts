@@ -1,5 +1,5 @@
 import { Hub } from "../../../lib/base/async.ts";
-import { leaveGroup, valueFor } from "../../../lib/base/groups.ts";
+import { leaveGroup } from "../../../lib/base/groups.ts";
 import type { RemoteName } from "../swarm.ts";
 
 export interface RecordChange {
@@ -19,7 +19,7 @@ export class EndpointRecords {
   }
 
   set(networkId: string, record: RemoteName): void {
-    const records = valueFor(this.#networks, networkId, () => new Map<string, RemoteName>());
+    const records = this.#networks.getOrInsertComputed(networkId, () => new Map<string, RemoteName>());
     const before = records.get(record.endpointId);
     if (before?.name !== record.name) records.delete(record.endpointId);
     records.set(record.endpointId, record);

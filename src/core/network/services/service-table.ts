@@ -1,5 +1,4 @@
 import { Hub } from "../../../lib/base/async.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { Cidr, IpAddress } from "../../../lib/base/ip.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { type Balancing, balancingOf, usualBalancing } from "../balancing.ts";
@@ -113,8 +112,8 @@ export class ServiceTable {
     const before = this.#serviceOf.get(key);
     if (before !== undefined && before !== record.serviceId) this.delete(networkId, endpointId);
     if (record.serviceId === "") return;
-    const services = valueFor(this.#networks, networkId, () => new Map<string, Map<string, RemoteName>>());
-    valueFor(services, record.serviceId, () => new Map<string, RemoteName>()).set(endpointId, record);
+    const services = this.#networks.getOrInsertComputed(networkId, () => new Map<string, Map<string, RemoteName>>());
+    services.getOrInsertComputed(record.serviceId, () => new Map<string, RemoteName>()).set(endpointId, record);
     this.#serviceOf.set(key, record.serviceId);
     this.#emit(networkId, record.serviceId);
   }
@@ -173,7 +172,7 @@ export class ServiceTable {
 
   /** Calls `listener` with a service's complete state after each change; without backends when it is gone. */
   watch(networkId: string, listener: (service: ServiceState) => void): Disposable {
-    const hub = valueFor(this.#hubs, networkId, () => new Hub<ServiceState>());
+    const hub = this.#hubs.getOrInsertComputed(networkId, () => new Hub<ServiceState>());
     const listening = hub.listen(listener);
     return {
       [Symbol.dispose]: () => {

@@ -1,6 +1,5 @@
 // Reads the figures of the link that a path crosses.
 
-import { valueFor } from "../../../lib/base/groups.ts";
 import { nameOfNode } from "../../../swarm/shared/mod.ts";
 import type { Suspect } from "../host/address-causes.ts";
 import type { Freshness, LinkSources } from "../links/examine.ts";
@@ -66,7 +65,7 @@ export class LinkReader {
       nodes: async () => (await swarm.nodes()).filter((node) => names.includes(nameOfNode(node))),
     };
     const read = () => readLinkView({ ...this.#sources, swarm: ends }, "read", this.#signal);
-    return valueFor(this.#known, JSON.stringify(names.toSorted()), read);
+    return this.#known.getOrInsertComputed(JSON.stringify(names.toSorted()), read);
   }
 }
 

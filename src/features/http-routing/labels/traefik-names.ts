@@ -1,4 +1,3 @@
-import { valueFor } from "../../../lib/base/groups.ts";
 import { LabelError, truths } from "./values.ts";
 
 /** Traefik's labels without the prefix `traefik.`. Names are in lower case. */
@@ -100,7 +99,7 @@ export function serviceFrom(labels: Labels, label: string): string | undefined {
  * with one of these names in `consumed` has to be read again. Pure.
  */
 export function traefikLinks(record: LabelRecord): Links {
-  return valueFor(links, record, () => linksOf(namesIn(record)));
+  return links.getOrInsertComputed(record, () => linksOf(namesIn(record)));
 }
 
 interface Links {
@@ -177,9 +176,9 @@ export class SharedNames {
    * as in Traefik.
    */
   definitionOf(name: string): Definition {
-    return valueFor(this.#definitions, name, () => {
+    return this.#definitions.getOrInsertComputed(name, () => {
       const [first, ...others] = (this.#defining.get(name) ?? []).map(({ labels, definitions }) =>
-        valueFor(definitions, name, () => {
+        definitions.getOrInsertComputed(name, () => {
           const below = [...labels]
             .filter(([label]) => label.startsWith(`${name}.`))
             .sort(([a], [b]) => (a < b ? -1 : 1));

@@ -1,6 +1,5 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { Wakeup } from "../../../lib/base/wakeup.ts";
 import { type ProxyCertificate, readCertificate } from "../certificates.ts";
@@ -141,7 +140,7 @@ async function readScheduled(
   const ids = new Set(stored.map(({ id }) => id));
   for (const id of parsed.keys()) if (!ids.has(id)) parsed.delete(id);
   const known = stored.flatMap(({ data, ...secret }) =>
-    valueFor(parsed, secret.id, () => parseStored(secret.id, data)).map((one) => ({ ...one, ...secret })),
+    parsed.getOrInsertComputed(secret.id, () => parseStored(secret.id, data)).map((one) => ({ ...one, ...secret })),
   );
   try {
     await renewals.refresh(

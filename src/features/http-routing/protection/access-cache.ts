@@ -1,6 +1,5 @@
 // Keeps what was read from labels, so that a change reads only the services that it can affect.
 import { setImmediate } from "node:timers/promises";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { certificateLabel } from "../node-messages.ts";
 import type { NamedSecret } from "../service.ts";
@@ -34,7 +33,7 @@ const noProviders: Providers = [];
 
 /** The access to all services, by their names. */
 export function readAllAccess(state: RoutingState): ReadonlyMap<string, ServiceAccess> {
-  return valueFor(ofStates, state, () => {
+  return ofStates.getOrInsertComputed(state, () => {
     const reader = new AccessReader(state);
     const all = new Map<string, ServiceAccess>();
     for (const one of state.services) all.set(one.spec?.annotations?.name ?? "", reader.read(one));
@@ -75,7 +74,7 @@ export async function preloadAccess(state: RoutingState, signal: AbortSignal): P
 }
 
 function providedBy(service: Service) {
-  return valueFor(provided, service, () => ({ version: Symbol(), names: namesProvided(undefined, service) }));
+  return provided.getOrInsertComputed(service, () => ({ version: Symbol(), names: namesProvided(undefined, service) }));
 }
 
 /** Changes of secrets are not checked, so a route counts from the moment at which it lacks only its certificate. */
@@ -94,7 +93,7 @@ class AccessReader {
     this.#state = state;
     for (const service of state.services) {
       const { names, version } = providedBy(service);
-      for (const name of names) valueFor(this.#providers, name, () => []).push(version);
+      for (const name of names) this.#providers.getOrInsertComputed(name, () => []).push(version);
     }
   }
 
@@ -123,7 +122,7 @@ class AccessReader {
     const { name, providers: former, definition } = lookup;
     const present = this.#providers.get(name) ?? noProviders;
     const compare = () => present.length === former.length && present.every((version, at) => version === former[at]);
-    if (former.length > 1 ? valueFor(this.#compared, former, compare) : compare()) return true;
+    if (former.length > 1 ? this.#compared.getOrInsertComputed(former, compare) : compare()) return true;
     if (definition === undefined || definition !== this.#definitionOf(name, result)) return false;
     lookup.providers = present;
     return true;
@@ -131,7 +130,7 @@ class AccessReader {
 
   #definitionOf(name: string, { access, cluster }: Pick<Result, "access" | "cluster">): string | undefined {
     if (cluster === undefined || !name.startsWith("http.middlewares.")) return undefined;
-    return valueFor(this.#definitions, `${cluster} ${name}`, () => {
+    return this.#definitions.getOrInsertComputed(`${cluster} ${name}`, () => {
       const names = this.#servingOf(access.service).traefik?.names;
       return JSON.stringify([names?.isAmbiguous(name), names?.definitionOf(name)]);
     });

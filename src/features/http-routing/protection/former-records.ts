@@ -1,7 +1,6 @@
 // The record of the routes that a stack has stopped serving.
 
 import * as z from "zod";
-import { valueFor } from "../../../lib/base/groups.ts";
 import {
   type Draft,
   encodedResourceOf,
@@ -26,7 +25,8 @@ const decoded = new WeakMap<object, FormerRoutes>();
 export function formerRoutesOf(view: Pick<View, "get">, group: string): FormerRoutes {
   const stored = view.get("resource", resourceId(formerRoutesKind.name, group));
   return (
-    (stored && valueFor(decoded, stored, () => readResource(view, formerRoutesKind, group) ?? noRoutes)) ?? noRoutes
+    (stored && decoded.getOrInsertComputed(stored, () => readResource(view, formerRoutesKind, group) ?? noRoutes)) ??
+    noRoutes
   );
 }
 

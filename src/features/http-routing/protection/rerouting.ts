@@ -1,6 +1,5 @@
 // Finds the requests that a change gives to another route. Names and paths are tried one by one. Other conditions may
 // be true or false, so the result can have a pair that no real request links, but it lacks none.
-import { valueFor } from "../../../lib/base/groups.ts";
 import { literalEnds } from "../labels/pattern.ts";
 import { anyHost, type Condition, isForPlain, namesCovering, routesOf } from "../model.ts";
 import { rankOf } from "../route-order.ts";
@@ -45,7 +44,7 @@ export function reroutingsOf(before: AllAccess, after: AllAccess): readonly Rero
     for (const { routes } of all.values()) {
       for (const route of routes) {
         const isAffected = affectsAll || route.entry.hosts.some((host) => affected.has(host));
-        if (isAffected) valueFor(byCluster, route.cluster, () => []).push(route);
+        if (isAffected) byCluster.getOrInsertComputed(route.cluster, () => []).push(route);
       }
     }
     return byCluster;
@@ -89,7 +88,8 @@ export function* reroutings(before: readonly RouteAccess[], after: readonly Rout
 /** Finds the routes for a host, with those of wildcards. */
 export function byHost(routes: readonly RouteAccess[]): (host: string) => readonly RouteAccess[] {
   const index = new Map<string, RouteAccess[]>();
-  for (const route of routes) for (const host of route.entry.hosts) valueFor(index, host, () => []).push(route);
+  for (const route of routes)
+    for (const host of route.entry.hosts) index.getOrInsertComputed(host, () => []).push(route);
   return (host) => [...new Set(namesCovering(host).flatMap((name) => index.get(name) ?? []))];
 }
 
@@ -117,7 +117,7 @@ function samplesOf(host: string, routes: readonly RouteAccess[]): readonly Sampl
 function byPath(routes: readonly RouteAccess[]): (sample: Sample) => readonly Candidate[] {
   const index = new Map<string, number[]>();
   for (const [at, { entry }] of routes.entries())
-    for (const prefix of routesOf("", entry)) valueFor(index, prefix, () => []).push(at);
+    for (const prefix of routesOf("", entry)) index.getOrInsertComputed(prefix, () => []).push(at);
   const lengths = [...new Set([...index.keys()].map(({ length }) => length))];
   let isNamed: boolean | undefined;
   return (sample) => {
@@ -208,7 +208,9 @@ const conditionKeys = new WeakMap<Condition, string>();
 
 export function conditionKey(condition: Condition): string {
   const { subject, name, test, values, isNegated } = condition;
-  return valueFor(conditionKeys, condition, () => JSON.stringify([subject, name, test, values, isNegated === true]));
+  return conditionKeys.getOrInsertComputed(condition, () =>
+    JSON.stringify([subject, name, test, values, isNegated === true]),
+  );
 }
 
 function excludeEachOther(one: Condition, other: Condition): boolean {

@@ -1,5 +1,4 @@
 import type { Clock } from "../../../lib/base/clock.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { FlowCalls } from "../../../lib/wire/gen/node_flows_pb.ts";
 import {
   checkCallable,
@@ -101,7 +100,7 @@ export class SwarmFlows implements Flows {
   ): Promise<void> {
     const followers = new Map<string, NodeFollower>();
     const followerOf = ({ id }: FlowNode) =>
-      valueFor(followers, id, () => new NodeFollower(filter, this.#options.clock));
+      followers.getOrInsertComputed(id, () => new NodeFollower(filter, this.#options.clock));
     const first = await Promise.all((await this.#nodes()).map((node) => followerOf(node).read(node, signal)));
     await publish({ flows: [], missingNodes: first.flatMap(({ missingNodes }) => missingNodes) });
     const stop = new AbortController();

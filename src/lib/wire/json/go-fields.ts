@@ -1,5 +1,4 @@
 import * as z from "zod";
-import { valueFor } from "../../base/groups.ts";
 import { getOwn } from "../../base/records.ts";
 
 // These schemas decode JSON as Go does: unknown fields are ignored, and null and missing fields have the zero value.
@@ -68,8 +67,7 @@ export function withFieldNames(schema: z.core.$ZodType, value: unknown): unknown
   }
   if (!(schema instanceof z.ZodObject)) return value;
   const fields: Readonly<Record<string, z.core.$ZodType>> = schema.shape;
-  const names = valueFor(
-    fieldNames,
+  const names = fieldNames.getOrInsertComputed(
     schema,
     () => new Map(Object.keys(fields).map((name) => [foldedName(name), name])),
   );
@@ -86,7 +84,7 @@ const schemasWithFields = new WeakMap<z.core.$ZodType, boolean>();
 
 /** Whether there can be anything to rename. Lists and maps of texts may be very long, and are not copied. */
 function hasFields(schema: z.core.$ZodType): boolean {
-  return valueFor(schemasWithFields, schema, () => {
+  return schemasWithFields.getOrInsertComputed(schema, () => {
     if (schema instanceof z.ZodPipe) return hasFields(schema.in);
     if (schema instanceof z.ZodOptional || schema instanceof z.ZodNullable) return hasFields(schema.unwrap());
     if (schema instanceof z.ZodArray) return hasFields(schema.element);

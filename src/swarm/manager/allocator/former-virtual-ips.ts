@@ -1,7 +1,6 @@
 // A former virtual IP leads to a service for as long as a task lives that may have resolved it.
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../../lib/base/clock.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { parseCidr } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import {
@@ -75,7 +74,7 @@ export function releaseFormerVirtualIps(options: {
 function releaseUnneeded(draft: Draft, serviceIds: readonly string[]): boolean {
   const members = new Map<string, readonly Task[]>();
   const mayBeCalled = ({ networkId, since }: WeftFormerVirtualIp) =>
-    valueFor(members, networkId, () => membersOf(draft, networkId)).some((task) => isOlderThan(task, since));
+    members.getOrInsertComputed(networkId, () => membersOf(draft, networkId)).some((task) => isOlderThan(task, since));
 
   for (const service of serviceIds.flatMap((id) => draft.get("service", id) ?? [])) {
     if (draft.isFull) return false;

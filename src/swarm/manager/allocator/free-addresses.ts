@@ -1,6 +1,5 @@
 // Shares the last addresses of an overlay between tasks and nodes. A task runs only if its node has an address too.
 import { hasCode, messageOf } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { Network, Node, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { isOverlay } from "../../shared/state/network-facts.ts";
@@ -79,7 +78,7 @@ export class FreeAddresses {
   }
 
   #supplyOf(networkId: string): Supply {
-    return valueFor(this.#supplies, networkId, () => ({ arriving: new Set(), free: 0 }));
+    return this.#supplies.getOrInsertComputed(networkId, () => ({ arriving: new Set(), free: 0 }));
   }
 
   #shortageOf(network: Network): string | undefined {

@@ -4,7 +4,6 @@ import { create } from "@bufbuild/protobuf";
 import { type DefaultPool, globalDefaultPools, ipam, ulaPool } from "../../../core/network/ipam/mod.ts";
 import { wantsManagedAddresses } from "../../../core/network/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import {
   type Cidr,
   familyOf,
@@ -115,7 +114,7 @@ export function allocateNetwork(network: Network, context: NetworkContext): Netw
 const holdings = new WeakMap<Network, { readonly subnets: readonly Cidr[]; readonly vnis: readonly number[] }>();
 
 function holdingsOf(network: Network) {
-  return valueFor(holdings, network, () => ({
+  return holdings.getOrInsertComputed(network, () => ({
     subnets: (network.ipam?.configs ?? []).map(({ subnet }) => parseCidr(subnet)),
     vnis: vnisOf(network),
   }));

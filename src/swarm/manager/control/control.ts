@@ -6,7 +6,6 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { newSwarmId } from "../../../lib/base/ids.ts";
 import type { Cidr } from "../../../lib/base/ip.ts";
 import { findInvalidLabels } from "../../../lib/base/labels/mistakes.ts";
@@ -363,7 +362,7 @@ type NetworkGroups = Readonly<Record<"created" | "predefined", readonly Network[
 const networkGroups = new WeakMap<readonly Network[], NetworkGroups>();
 
 function groupNetworks(all: readonly Network[]): NetworkGroups {
-  return valueFor(networkGroups, all, () => {
+  return networkGroups.getOrInsertComputed(all, () => {
     const { created = [], predefined = [] } = Object.groupBy(all, (one) =>
       isPredefined(one) ? "predefined" : "created",
     );

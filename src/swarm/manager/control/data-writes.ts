@@ -2,7 +2,6 @@
 
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { nearestName } from "../../../lib/base/nearest-name.ts";
 import { type Config, ConfigSchema, type Secret, SecretSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ConfigSpec, SecretSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
@@ -77,7 +76,7 @@ const shownSecrets = new WeakMap<Secret, Secret>();
 export function withoutData(secret: Secret): Secret {
   const { spec } = secret;
   if (spec === undefined) return secret;
-  return valueFor(shownSecrets, secret, () => ({ ...secret, spec: { ...spec, data: new Uint8Array() } }));
+  return shownSecrets.getOrInsertComputed(secret, () => ({ ...secret, spec: { ...spec, data: new Uint8Array() } }));
 }
 
 export function checkName(name: string): void {

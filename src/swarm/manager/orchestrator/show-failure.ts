@@ -1,4 +1,3 @@
-import { valueFor } from "../../../lib/base/groups.ts";
 import { taskErrorPrefixes, taskErrorReason } from "../../../lib/problems/mod.ts";
 import type { Draft } from "../../shared/state/objects.ts";
 import { isLive } from "../../shared/state/tasks.ts";
@@ -14,8 +13,7 @@ export function showFailure(draft: Draft, serviceId: string, failure: string | u
   for (const task of draft.tasksOf("service", serviceId)) {
     const { status } = task;
     if (status === undefined || draft.isFull) continue;
-    const showsFailure = valueFor(
-      failureTexts,
+    const showsFailure = failureTexts.getOrInsertComputed(
       status.err,
       () => taskErrorReason(status.err).kind === "reconcileFailed",
     );

@@ -4,7 +4,6 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { hasPolicy } from "../../../core/network/mod.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { isolate } from "../../../lib/base/isolate.ts";
 import { readLabel } from "../../../lib/base/labels/read.ts";
 import type { Log } from "../../../lib/base/log.ts";
@@ -222,7 +221,7 @@ export class Scheduler implements Disposable {
   }
 
   #freeAddressesIn(draft: Draft): FreeAddresses {
-    return valueFor(this.#freeAddresses, draft, () => new FreeAddresses(draft));
+    return this.#freeAddresses.getOrInsertComputed(draft, () => new FreeAddresses(draft));
   }
 
   /** Tasks of global services have their node. It only needs to accept them. */

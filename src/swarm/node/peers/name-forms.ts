@@ -1,5 +1,4 @@
 import type { RemoteName } from "../../../core/network/mod.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { hasManyPorts } from "./port-runs.ts";
 
 export interface NameForm {
@@ -45,7 +44,7 @@ export class NameForms {
       this.#deps.write(networkId, name, { hasRuns: false });
       return;
     }
-    const network = valueFor(this.#networks, networkId, () => this.#watch(networkId));
+    const network = this.#networks.getOrInsertComputed(networkId, () => this.#watch(networkId));
     this.review(networkId);
     network.names.set(name.endpointId, name);
     this.#deps.write(networkId, name, { hasRuns: network.hasRuns });

@@ -3,7 +3,6 @@ import type { Gossip, TableEvent } from "../../../core/gossip/mod.ts";
 import type { OverlayPeer, PeerTable, RemoteName } from "../../../core/network/mod.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { rateLimitedWarn } from "../../../lib/base/rate-limited-warn.ts";
@@ -348,7 +347,7 @@ class GossipPeerTable implements NodePeerTable {
   #watchRecords(table: string, networkId: string, listener: RecordListener): Disposable {
     const feed = (event: TableEvent) =>
       this.#records.apply(event, event.kind === "put" ? this.#addressOf(event.owner) : undefined);
-    valueFor(this.#feeds, `${table}/${networkId}`, () => this.#watch(table, networkId, feed));
+    this.#feeds.getOrInsertComputed(`${table}/${networkId}`, () => this.#watch(table, networkId, feed));
     return this.#records.watch(table, networkId, listener);
   }
 

@@ -1,6 +1,6 @@
 import type { TableEvent, Verification } from "../../../core/gossip/mod.ts";
 import { Hub } from "../../../lib/base/async.ts";
-import { enterGroup, leaveGroup, valueFor } from "../../../lib/base/groups.ts";
+import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { AbsentHostState } from "./absent-host.ts";
 
@@ -228,8 +228,8 @@ export class RemoteRecords {
   }
 
   #table({ table, networkId }: Pick<RemoteRecord, "table" | "networkId">): Table {
-    const tables = valueFor(this.#networks, networkId, () => new Map<string, Table>());
-    return valueFor(tables, table, () => ({
+    const tables = this.#networks.getOrInsertComputed(networkId, () => new Map<string, Table>());
+    return tables.getOrInsertComputed(table, () => ({
       live: new Map(),
       retained: new Map(),
       retainedByAddress: new Map(),

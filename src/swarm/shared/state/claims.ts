@@ -1,4 +1,3 @@
-import { valueFor } from "../../../lib/base/groups.ts";
 import { tryParseCidr } from "../../../lib/base/ip.ts";
 import type {
   Config,
@@ -78,7 +77,7 @@ export function claimsOf<K extends Kind>(kind: K, object: Objects[K]): readonly 
     case "task":
       return isLive(object as Task) ? claimsOfTask(object as Task) : none;
     case "service":
-      return valueFor(serviceClaims, object as Service, () => claimsOfService(object as Service));
+      return serviceClaims.getOrInsertComputed(object as Service, () => claimsOfService(object as Service));
     case "network":
       return isIngress(object as Network) ? [ingressClaim] : none;
     case "secret": {

@@ -2,7 +2,6 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
-import { valueFor } from "../../../lib/base/groups.ts";
 import { type Meta, MetaSchema, type Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { VersionSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { AddressQuarantine } from "./address-quarantine.ts";
@@ -111,7 +110,7 @@ export class Overlay {
     const replaced = this.edits.get(key)?.after;
     this.bytes = this.bytesWith(edit);
     this.edits.set(key, edit);
-    valueFor(this.#byKind, edit.kind, () => new Map()).set(edit.id, edit);
+    this.#byKind.getOrInsertComputed(edit.kind, () => new Map()).set(edit.id, edit);
     if (edit.kind === "task") this.tasks.put(undefined, edit.after as Task | undefined);
     this.claims.put(edit.kind, replaced, edit.after);
   }

@@ -1,4 +1,4 @@
-import { leaveGroup, valueFor } from "../../../lib/base/groups.ts";
+import { leaveGroup } from "../../../lib/base/groups.ts";
 import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { type Claim, claimsOf } from "./claims.ts";
 import type { Holder, Kind, Objects, TaskOwner } from "./object-records.ts";
@@ -67,7 +67,7 @@ export class ClaimIndex {
       if (holders.size === 0) {
         this.#single.set(claim, alone);
       } else if (!holders.has(key)) {
-        valueFor(this.#several, claim, () => new Map(holders)).set(key, holder);
+        this.#several.getOrInsertComputed(claim, () => new Map(holders)).set(key, holder);
         this.#single.delete(claim);
       }
     }

@@ -1,7 +1,6 @@
 import { type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { DecodeError } from "../../../lib/base/errors.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { Change, Seal } from "../../../lib/store/mod.ts";
 import {
   type Cluster,
@@ -108,7 +107,7 @@ export function encodeObject(kind: Kind, object: Objects[Kind]): Uint8Array {
   // The bytes of a message are those of its fields, in any order.
   const { endpoint, ...others } = object;
   const field = kind === "task" ? TaskSchema.field.endpoint : ServiceSchema.field.endpoint;
-  const bytes = valueFor(encodedEndpoints, endpoint, () => toBinary(EndpointSchema, endpoint));
+  const bytes = encodedEndpoints.getOrInsertComputed(endpoint, () => toBinary(EndpointSchema, endpoint));
   const writer = new BinaryWriter().raw(toBinary(schemas[kind], others));
   return writer.tag(field.number, WireType.LengthDelimited).bytes(bytes).finish();
 }

@@ -3,7 +3,6 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { Hub } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { Pacer } from "../../../lib/base/pacer.ts";
 import { type Change, copiesOf, keyOf, type Seal, type Store, type StoreEvent } from "../../../lib/store/mod.ts";
@@ -177,7 +176,9 @@ export class ObjectStore implements ClaimsView, Disposable {
 
   /** Returns the same array until an object of the kind changes, so callers can remember what they derive from it. */
   list<K extends Kind>(kind: K): readonly Objects[K][] {
-    return valueFor(this.#lists, kind, () => [...this.#tables[kind].values()]) as unknown as readonly Objects[K][];
+    return this.#lists.getOrInsertComputed(kind, () => [
+      ...this.#tables[kind].values(),
+    ]) as unknown as readonly Objects[K][];
   }
 
   tasksOf(owner: TaskOwner, id: string): readonly Task[] {

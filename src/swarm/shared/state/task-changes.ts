@@ -8,7 +8,6 @@
 // Clients have only Docker's JSON, also from earlier managers. simulation/current-tasks checks that they agree with this.
 
 import { create } from "@bufbuild/protobuf";
-import { valueFor } from "../../../lib/base/groups.ts";
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { type TaskSpec, TaskSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
@@ -39,8 +38,9 @@ export function changeSince(task: Task, service: Service): Change {
   // Credentials only matter for tasks that have not pulled yet, or could not.
   const hasPulled = stateOf(task) > TaskState.PREPARING && stateOf(task) !== TaskState.REJECTED;
   const comparable = (spec: TaskSpec) => withSortedLists(hasPulled ? withoutPull(spec) : spec);
-  const known = valueFor(hasPulled ? comparisons.withoutPull : comparisons.withPull, wanted, () => new WeakMap());
-  return valueFor(known, found, () => changeBetween(comparable(wanted), comparable(found)));
+  const byWanted = hasPulled ? comparisons.withoutPull : comparisons.withPull;
+  const known = byWanted.getOrInsertComputed(wanted, () => new WeakMap());
+  return known.getOrInsertComputed(found, () => changeBetween(comparable(wanted), comparable(found)));
 }
 
 function changeBetween(a: TaskSpec, b: TaskSpec): Change {

@@ -1,10 +1,10 @@
-import { valueFor } from "../../../../lib/base/groups.ts";
 import { shortName } from "../../../../lib/base/task-name.ts";
 import type { TaskCondition } from "../../../../lib/problems/mod.ts";
 import type { NetworkView, PortView, ServiceView } from "../../model.ts";
 import { Ends } from "../ends.ts";
 import { connectionsWith, type Line, linesOf } from "../lines.ts";
 import { type Index, isAttached } from "../state.ts";
+import { valueFor } from "../value-for.ts";
 import { ownHostId } from "./hosts.ts";
 
 /** A task or a plain container on the map. */

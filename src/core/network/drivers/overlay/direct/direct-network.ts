@@ -1,4 +1,3 @@
-import { valueFor } from "../../../../../lib/base/groups.ts";
 import { contains, type IpAddress, type MacAddress } from "../../../../../lib/base/ip.ts";
 import { type Kernel, type KernelObject, type NftElement, nftTables, type Redirect } from "../../../../kernel/mod.ts";
 import type { PeerKey, PeerSet } from "../peer-set.ts";
@@ -87,7 +86,7 @@ export class DirectNetwork {
     const hosts = members.flatMap(({ host }) => host ?? []);
     try {
       const nodes = distinctHosts(hosts, uplink)
-        .filter(({ vtep }) => valueFor(this.#isOnLink, vtep, () => isOnLink(kernel, { host: vtep, uplink })))
+        .filter(({ vtep }) => this.#isOnLink.getOrInsertComputed(vtep, () => isOnLink(kernel, { host: vtep, uplink })))
         .map(({ mac }) => mac);
       const parts = new Map<string, readonly NftElement[]>(members.map(({ ip, elements }) => [ip, elements]));
       parts.set("nodes", nodeElements(nodes));
