@@ -1,5 +1,6 @@
 // Measures the CPU cost of each path of a swarm as a ratio to dockerd's: node bench/paths.ts RUNS [PATTERN]. It needs IPVS and
 // IPsec, which the emulated machine has. Client and server share one core, and the engines take turns.
+import { writeFile } from "node:fs/promises";
 import * as z from "zod";
 import { installAppArmor, isEmulated, loadCipher } from "../test/full-kernel/support.ts";
 import { type Engine, joinHosts, must, openDocker, openWeft } from "./engines.ts";
@@ -39,6 +40,8 @@ await must(["modprobe", "ip_vs"]);
 if (isEmulated) {
   await installAppArmor();
   await loadCipher();
+  // dockerd's balancers rely on the value that their namespaces inherit.
+  await writeFile("/proc/sys/net/ipv4/ip_forward", "1");
 }
 await using weft = await openWeft();
 await using dockerd = await openDocker();
