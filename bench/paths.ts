@@ -1,5 +1,8 @@
-// Measures the CPU cost of each path of a swarm as a ratio to dockerd's: node bench/paths.ts RUNS [PATTERN]. It needs IPVS and
+// Measures the rate of each path of a swarm as a ratio to dockerd's: node bench/paths.ts RUNS [PATTERN]. It needs IPVS and
 // IPsec, which the emulated machine has. Client and server share one core, and the engines take turns.
+//
+// That machine is so slow that its kernel leaves packets to ksoftirqd. So rates go by the clock and not by the CPU time of
+// both ends, and connections are opened one by one: in batches, the engine whose packets are left to it would be half again as fast.
 import { writeFile } from "node:fs/promises";
 import * as z from "zod";
 import { installAppArmor, isEmulated, loadCipher } from "../test/full-kernel/support.ts";
@@ -29,10 +32,10 @@ function describe(ratios: readonly number[]): string {
 async function compare(engines: readonly [Engine, Engine], index: number, variant: Variant): Promise<string[]> {
   await using ourPair = await startPair(engines[0], index, variant);
   await using theirPair = await startPair(engines[1], index, variant);
-  using ours = await openOnOneCore(ourPair);
-  using theirs = await openOnOneCore(theirPair);
+  using ours = await openOnOneCore({ ...ourPair, concurrency: 1 });
+  using theirs = await openOnOneCore({ ...theirPair, concurrency: 1 });
   for (let run = 0; run < runs; run++) await sampleInTurn([ours, theirs], run, kinds);
-  return kinds.map((kind) => describe(sharesOf(ours, { of: theirs, kind, by: "cpu" })));
+  return kinds.map((kind) => describe(sharesOf(ours, { of: theirs, kind, by: "wall" })));
 }
 
 // dockerd sets the options of IPVS before it loads the module.

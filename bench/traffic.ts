@@ -19,6 +19,8 @@ export interface Ends {
   readonly address: string;
   /** The published ports are higher than the server's by this number. */
   readonly portOffset?: number;
+  /** How many new connections the client has under way. */
+  readonly concurrency?: number;
 }
 
 /** An amount of work in each second, and in each second of CPU time of both ends. */
@@ -37,7 +39,13 @@ export interface Traffic extends Disposable {
   measure(kind: Kind): Promise<Rates>;
 }
 
-export async function openTraffic({ client, server, address, portOffset = 0 }: Ends): Promise<Traffic> {
+export async function openTraffic({
+  client,
+  server,
+  address,
+  portOffset = 0,
+  concurrency = 32,
+}: Ends): Promise<Traffic> {
   using stack = new DisposableStack();
   const serve = async (port: number, words: readonly string[]) => {
     const [file = "", ...args] = [...server, ...words];
@@ -50,7 +58,7 @@ export async function openTraffic({ client, server, address, portOffset = 0 }: E
   const httpPid = await serve(ports.connections, nginx);
   const iperf = ["iperf3", "-t", `${seconds}`, "-f", "g", "-p", `${ports.throughput + portOffset}`, "-c", address];
   const url = `http://${address}:${ports.connections + portOffset}/`;
-  const wrk = ["wrk", "-t", "1", "-c", "32", "-d", `${seconds}`, "-H", "Connection: close", url];
+  const wrk = ["wrk", "-t", "1", "-c", `${concurrency}`, "-d", `${seconds}`, "-H", "Connection: close", url];
   const qperfPid = await serve(ports.control, ["qperf", "-lp", `${ports.control}`]);
   const qperf = ["qperf", address, "-lp", `${ports.control}`, "-ip", `${ports.requests}`, "-t", `${seconds}`];
   const measure = (kind: Kind) => {
@@ -76,9 +84,9 @@ export async function openTraffic({ client, server, address, portOffset = 0 }: E
   };
 }
 
-export function openOnOneCore({ client, server, address }: Ends): Promise<Traffic> {
+export function openOnOneCore({ client, server, ...others }: Ends): Promise<Traffic> {
   const pinned = ["taskset", "-c", "0"];
-  return openTraffic({ client: [...pinned, ...client], server: [...pinned, ...server], address });
+  return openTraffic({ client: [...pinned, ...client], server: [...pinned, ...server], ...others });
 }
 
 /**
