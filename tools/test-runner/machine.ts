@@ -15,9 +15,17 @@ const limitSeconds = 7200;
 
 /**
  * Under emulation, machine code that V8 makes costs more than it saves, because QEMU has to translate it again. With
- * these flags and fewer collections of garbage, weftd starts in two thirds of the time.
+ * these flags and fewer collections of garbage, weftd starts in two thirds of the time. Node 26.15 can also crash there
+ * when it optimises the WebAssembly that strips types.
  */
-const emulatedFlags = ["--no-maglev", "--no-opt", "--max-semi-space-size=16", "--initial-old-space-size=128"];
+const emulatedFlags = [
+  "--no-maglev",
+  "--no-opt",
+  "--no-wasm-tier-up",
+  "--no-wasm-dynamic-tiering",
+  "--max-semi-space-size=16",
+  "--initial-old-space-size=128",
+];
 
 /** The variables that choose single tests and combinations of the connectivity suite, and its timeout. */
 const passedVariables = ["WEFT_TEST_NAME", "WEFT_CONDITIONS", "WEFT_PROBE_TIMEOUT_S"];
