@@ -101,11 +101,21 @@ export async function benchOverlay(runs: number): Promise<void> {
     return [name, ...rates, medianShare(own, { of: dockers, kind: "throughput", by: "cpu" })];
   };
 
-  const alone = await compare("no policy on the hosts");
-  await startPair(weft, 0, { hasPolicy: true });
-  const besidePolicy = await compare("other containers have a policy");
+  const withBothCards = async (name: string) => {
+    const lines: string[][] = [];
+    for (const offload of ["on", "off"]) {
+      const settings = `tx-udp_tnl-segmentation ${offload} tx-udp_tnl-csum-segmentation ${offload}`;
+      for (const engine of [weft, dockerd]) await imitateCard(engine, settings);
+      lines.push(await compare(`${name}, tunnel offload ${offload}`));
+    }
+    return lines;
+  };
 
-  printTable(["Gbit/s for one core", "Weft", "Docker 28", "ratio"], [alone, besidePolicy]);
+  const alone = await withBothCards("no policy on the hosts");
+  await startPair(weft, 0, { hasPolicy: true });
+  const besidePolicy = await withBothCards("other containers have a policy");
+
+  printTable(["Gbit/s for one core", "Weft", "Docker 28", "ratio"], [...alone, ...besidePolicy]);
 }
 
 /** Only the routing mesh, as a share of a virtual IP: ./weft bench RUNS mesh. */
