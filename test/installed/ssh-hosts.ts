@@ -60,7 +60,7 @@ export async function prefetchDependencies(host: BootedHost): Promise<void> {
   await host.ok(`rm ${file}`);
 }
 
-export const laptopPackages = "openssh-client docker-cli docker-compose docker-buildx curl";
+export const laptopPackages = "openssh-client docker-cli docker-compose docker-buildx curl libatomic1";
 
 /** Boots a host with Node, Compose and the packages in /root/dist. It knows the servers by name, and may log in as root. */
 export async function bootLaptop(group: BootedHosts, servers: readonly BootedHost[]): Promise<BootedHost> {
