@@ -107,6 +107,8 @@ test("the tarball on a host like Ubuntu that runs Docker", async (t) => {
     await assert.rejects(host.ok(install), /nothing was installed: install libatomic/);
     await host.ok("test ! -e /usr/lib/weft");
     await host.apt("install libatomic1");
+    // The following installations must work on a hardened server too.
+    await host.ok("mount --bind -o noexec /var/tmp /var/tmp");
   });
 
   await t.test("Docker keeps running until the take-over, and comes back when Weft is removed", async () => {
