@@ -116,8 +116,9 @@ export class Records implements Disposable {
 
   async #list(): Promise<RecordIndex> {
     const { images } = await this.#deps.containerd.images.list({});
-    const known = new Map<string, StoredImage | Promise<StoredImage | undefined> | undefined>();
-    for (const { digest, image } of this.#last.all()) known.set(digest, image);
+    const known = new Map<string, StoredImage | Promise<StoredImage | undefined>>();
+    // An image that could not be resolved is tried again.
+    for (const { digest, image } of this.#last.all()) if (image !== undefined) known.set(digest, image);
     const index = new RecordIndex();
     const add = async (record: Image) => {
       const digest = record.target?.digest ?? "";
