@@ -31,33 +31,33 @@ function publish(
   return { protocol, containerPort, hostAddress, hostPortFirst: hostPort, hostPortLast: hostPort };
 }
 
-/** A socket that keeps what it hears. */
+/** A socket that keeps what it receives. */
 interface Ear extends Disposable {
-  readonly heard: string[];
+  readonly received: string[];
   /** Waits until `word` has arrived, which must have been sent. */
-  hears(word: string): Promise<void>;
+  receives(word: string): Promise<void>;
 }
 
 async function ear(kernel: Kernel, ns: Netns, at: { readonly ip: string; readonly port: number }): Promise<Ear> {
   const fd = kernel.openSocket(ns, { type: "udp", address: parseIp(at.ip), portHostOrder: at.port });
   const socket = createSocket(at.ip.includes(":") ? "udp6" : "udp4");
-  const heard: string[] = [];
+  const received: string[] = [];
   let wake = () => {};
   socket.on("message", (message) => {
-    heard.push(String(message));
+    received.push(String(message));
     wake();
   });
   await new Promise<void>((listening) => socket.bind({ fd }, listening));
   return {
-    heard,
-    async hears(word) {
-      for (const end = performance.now() + 3000; !heard.includes(word) && performance.now() < end;) {
+    received,
+    async receives(word) {
+      for (const end = performance.now() + 3000; !received.includes(word) && performance.now() < end;) {
         await new Promise<void>((resolve) => {
           wake = resolve;
           setTimeout(resolve, 100);
         });
       }
-      assert.ok(heard.includes(word), `${word} arrives`);
+      assert.ok(received.includes(word), `${word} arrives`);
     },
     [Symbol.dispose]: () => void socket.close(),
   };
@@ -139,16 +139,16 @@ inOwnMachine(import.meta.filename, () => {
     }
     // These packets are allowed, and arrive after all of the attacks.
     await say(kernel, outside, { ip: hostIp, port: 18053, word: "published" });
-    await dns.hears("published");
+    await dns.receives("published");
     await say(kernel, outside, { ip: host6, port: 18053, word: "published" });
-    await dns6.hears("published");
+    await dns6.receives("published");
     await say(kernel, "host", { ip: "127.0.0.1", port: 18054, word: "local" });
-    await local[0]?.hears("local");
+    await local[0]?.receives("local");
     await say(kernel, "host", { ip, port: 99, word: "from the host" });
-    await closed[0]?.hears("from the host");
+    await closed[0]?.receives("from the host");
     assert.equal(await tcpCall(kernel, outside, { ip: hostIp, port: 18080 }), outsideIp);
     assert.deepEqual(
-      [dns, dns6, ...local, ...closed].map(({ heard }) => heard),
+      [dns, dns6, ...local, ...closed].map(({ received }) => received),
       [["published"], ["published"], ["local"], [], ["from the host"], []],
     );
   });
@@ -167,7 +167,7 @@ inOwnMachine(import.meta.filename, () => {
     using ears = new DisposableStack();
     const on = async (sandbox: typeof web, port: number) =>
       ears.use(await ear(kernel, { path: sandbox.netnsPath }, { ip: "0.0.0.0", port }));
-    const heard = [await on(web, 53), await on(web, 54), await on(web, 99), await on(first, 53), await on(first, 99)];
+    const sockets = [await on(web, 53), await on(web, 54), await on(web, 99), await on(first, 53), await on(first, 99)];
     // This is a service of the host that trusts any client from 127.0.0.1.
     const trusting = ears.use(await ear(kernel, "host", { ip: "0.0.0.0", port: 18099 }));
     const [evilNs, secondNs] = [{ path: evil.netnsPath }, { path: second.netnsPath }];
@@ -190,13 +190,13 @@ inOwnMachine(import.meta.filename, () => {
     await attack(evilNs, { ip: gateway, port: 18099, from: "127.9.9.9" });
     // Published ports are allowed, by any address of the host.
     await say(kernel, evilNs, { ip: hostIp, port: 18053, word: "published" });
-    await heard[0]?.hears("published");
+    await sockets[0]?.receives("published");
     await say(kernel, secondNs, { ip: hostIp, port: 18055, word: "published" });
-    await heard[3]?.hears("published");
+    await sockets[3]?.receives("published");
     await say(kernel, evilNs, { ip: gateway, port: 18099, word: "the host" });
-    await trusting.hears("the host");
+    await trusting.receives("the host");
     assert.deepEqual(
-      [...heard, trusting].map((one) => one.heard),
+      [...sockets, trusting].map((one) => one.received),
       [["published"], [], [], ["published"], [], ["the host"]],
     );
   });
