@@ -96,9 +96,8 @@ async function follow(
           if ((error as NodeJS.ErrnoException).code !== "EPIPE") child.kill("SIGKILL");
         });
   const draining = child.stdout === null ? Promise.resolve() : pipeline(child.stdout, streams.output, { end: false });
-  draining.catch(() => {});
-  const how = await ended.promise;
   await Promise.allSettled([replies, feeding, draining]);
+  const how = await ended.promise;
   if (failure !== undefined) throw failure;
   if (isDone) return;
   if (inputFailure !== undefined && (inputFailure as NodeJS.ErrnoException).code !== "EPIPE") throw inputFailure;

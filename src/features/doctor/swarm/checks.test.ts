@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { NodeSchema, ServiceSchema, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
@@ -8,7 +9,7 @@ import type { SwarmInfo, VolumeStatus } from "../../../swarm/shared/mod.ts";
 import type { RouteReport } from "../../http-routing/mod.ts";
 import type { CauseCode } from "../causes.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
-import { examineSwarm } from "./checks.ts";
+import { examineSwarm, swarmChecks } from "./checks.ts";
 import { findRouteProblems, unusableCauses } from "./http-routes.ts";
 import { findNodeProblems } from "./nodes.ts";
 import { findVolumeProblems } from "./service-volumes.ts";
@@ -139,6 +140,20 @@ test("a check that fails is untested, as are all without a leader, and a worker 
   ]);
   assert.deepEqual(await results({ controlAvailable: true, isLeaderless: true }), [noLeader, noLeader]);
   assert.deepEqual(await results({ controlAvailable: false }), []);
+});
+
+test("a manager that stops managing during the checks leaves no rejection unhandled", async (t) => {
+  const refuse = () => {
+    throw new Error("not a manager");
+  };
+  const managing = { info: () => ({ controlAvailable: true }), control: refuse };
+  const swarm = new Proxy(managing, { get: (own, name) => Reflect.get(own, name) ?? (async () => refuse()) });
+  const sources = { swarm, clock: systemClock } as unknown as SwarmSources;
+
+  const outcomes = await examineSwarm(swarmChecks, sources, t.signal);
+  // The test fails in this turn if a rejection has no handler.
+  await setImmediate();
+  assert.deepEqual(outcomes.find(({ name }) => name === "services")?.result, { untested: "not a manager" });
 });
 
 test("a task that waits for its volume names the restore command if the swarm has backups", () => {

@@ -22,11 +22,8 @@ export interface SwarmObjects {
 }
 
 export async function readSwarmObjects(swarm: SwarmSources["swarm"]): Promise<SwarmObjects> {
-  const [nodes, services, tasks] = await Promise.all([
-    swarm.nodes(),
-    swarm.control().services(),
-    swarm.control().tasks(),
-  ]);
+  const control = swarm.control();
+  const [nodes, services, tasks] = await Promise.all([swarm.nodes(), control.services(), control.tasks()]);
   return { nodes, services, tasks };
 }
 

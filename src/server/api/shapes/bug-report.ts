@@ -60,11 +60,8 @@ export async function bugReport(modules: ApiModules, signal: AbortSignal) {
 }
 
 async function managed({ swarm }: ApiModules) {
-  const [nodes, services, tasks] = await Promise.all([
-    swarm.nodes(),
-    swarm.control().services(),
-    swarm.control().tasks(),
-  ]);
+  const control = swarm.control();
+  const [nodes, services, tasks] = await Promise.all([swarm.nodes(), control.services(), control.tasks()]);
   return {
     nodes: nodes.map(({ id, description, status, spec }) => ({
       id,
