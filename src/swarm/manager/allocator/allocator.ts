@@ -85,7 +85,10 @@ export class Allocator implements Disposable {
         if (change.before !== undefined && change.after === undefined) this.#removed.remember(change.before);
         if (change.after !== undefined) this.#removed.forgetTaken(objects, change.after);
       }
-      if (change.kind === "network") this.#networks.add(change.id);
+      if (change.kind === "network") {
+        this.#networks.add(change.id);
+        if (change.after === undefined) this.#removed.forgetNetwork(change.id);
+      }
       if (change.kind === "task") {
         if (change.after !== undefined && isUnallocated(change.after)) this.#tasks.add(change.id);
         if (!mayNeedAddresses(change.after) && this.#successors.delete(change.id)) isReleased = true;

@@ -46,6 +46,11 @@ export class RemovedVirtualIps {
     }
   }
 
+  forgetNetwork(networkId: string): void {
+    const prefix = keyOf(networkId, "");
+    for (const key of this.#addresses.keys()) if (key.startsWith(prefix)) this.#addresses.delete(key);
+  }
+
   /** The free addresses that the service inherits. One that is made again under its name needs `weft.resolve=always`. */
   find(view: ClaimsView, service: Service): readonly InheritedVirtualIp[] {
     const { name: ownName, labels } = service.spec?.annotations ?? {};
