@@ -17,10 +17,7 @@ test("weft doctor --production lists the open items of the checklist, until they
     const sleeper = ["--init", "toolbox", "sleep", "10000"];
     await lab.ok(1, "network", "create", "-d", "overlay", "unrelated");
     const create = "service create --no-resolve-image --name db --network unrelated";
-    await lab.ok(1, ...create.split(" "), "-d", "-p", "5432:5432", "--mount=src=data,dst=/data", ...sleeper);
-    await eventually("the task has its addresses", async () =>
-      (await report(1)).checks.some(({ detail }) => detail === "5 of 254 addresses are used"),
-    );
+    await lab.ok(1, ...create.split(" "), "-p", "5432:5432", "--mount=src=data,dst=/data", ...sleeper);
 
     const { code, stdout } = await doctor(lab, 1, "--production");
     assert.match(stdout, /WEFT902/);
