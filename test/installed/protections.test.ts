@@ -90,7 +90,6 @@ test("the manual's protections", async (t) => {
 
   await host.ok(`rm /etc/systemd/system/weftd.service.d/rules.conf; systemctl daemon-reload; nft delete table inet user-weft
     docker stack rm shop blog team; docker service rm admin pair`);
-  // The second recipe restarts weftd, which locks it.
   await checkWithReboot(t, host, {
     autolock: await enableAutolock(host),
     "the host's input rules": await obeyUfw(host),
@@ -183,6 +182,7 @@ async function guardSources(host: BootedHost): Promise<Requests> {
 /** The results are those of a weftd that has just started. */
 async function enableAutolock(host: BootedHost): Promise<Requests> {
   const printed = await host.ok(codeBlockWith("docs/security.md", "--autolock=true"));
+  await host.ok("systemctl restart weftd");
   const stateAfter = (key: string) =>
     `echo ${key} | docker swarm unlock >&2 || true; docker info -f '{{.Swarm.LocalNodeState}}'`;
   return [
