@@ -40,14 +40,14 @@ test("tasks and their data outlast an outage of the network", async (t) => {
       assert.deepEqual([await tasks(), await containers("web")], before);
     });
 
-    await t.test("a task that returns with the data stays, and its replacement is stopped", async () => {
+    await t.test("a task that returns with the data stays, and its waiting replacement is withdrawn", async () => {
       await setLink("p2", "down");
       const wanted = () =>
         docker(1, "service ps db -f desired-state=running --format {{.Node}},{{.CurrentState}},{{.Error}}");
-      await eventually("it is replaced", async () => /^host[13],Running.*empty volume/.test(await wanted()));
+      await eventually("its replacement waits", async () => /^,Pending.*waiting for volume/.test(await wanted()));
       await setLink("p2", "up");
-      await eventually("only the original runs", async () => (await containers("db")).join("") === db);
-      assert.match(await wanted(), /^host2,Running[^,]*,$/);
+      await eventually("only the original is wanted", async () => /^host2,Running[^,]*,$/.test(await wanted()));
+      assert.equal((await containers("db")).join(""), db);
       assert.equal(await docker(2, `exec ${db} ls /data`), "row");
     });
   });
