@@ -21,13 +21,14 @@ import { Underlay } from "../../../lib/wire/gen/underlay_pb.ts";
 import { Volumes } from "../../../lib/wire/gen/volumes_pb.ts";
 import type { Identity } from "../../shared/ca/model.ts";
 import { advertisedHeader, agentHeader, leavingHeader, leftHeader, returningHeader } from "../../shared/headers.ts";
+import { runsWeft } from "../../shared/node-release.ts";
 import { etcdHeader, managerProblemHeader } from "../../shared/state/manager-support.ts";
 import type { ObjectStore } from "../../shared/state/objects.ts";
 import { unlockKeyOf } from "../../shared/state/unlock-key.ts";
 import type { Dispatcher } from "../dispatcher/dispatcher.ts";
 import type { VolumeTracker } from "../volumes/tracker.ts";
 import type { Attachments } from "./attachments.ts";
-import { callerKey } from "./authorization.ts";
+import { callerHeader, callerKey } from "./authorization.ts";
 import { withBoundedRequests } from "./bounded-requests.ts";
 import type { Certificates } from "./certificates.ts";
 import type { LeaderRouter } from "./leader-router.ts";
@@ -87,10 +88,15 @@ export function registerServices(
   serve(Volumes, volumeServices);
 }
 
+/** A manager sets `agentHeader` in all calls that it passes on, also in those of dockerd. */
+function isDirectFromWeft({ requestHeader }: HandlerContext): boolean {
+  return requestHeader.has(agentHeader) && !requestHeader.has(callerHeader);
+}
+
 function certificateServices({ certificates }: LeaderDependencies): Partial<ServiceImpl<typeof NodeCA>> {
   return {
     issueNodeCertificate: (request, context) => {
-      const isOurs = context.requestHeader.has(agentHeader);
+      const isOurs = context.requestHeader.has(capabilitiesHeader) || isDirectFromWeft(context);
       const managerProblem = context.requestHeader.get(managerProblemHeader) ?? "";
       const etcd = context.requestHeader.get(etcdHeader) ?? "";
       const isOlder = isOurs && !isAtLeastPreviousRelease(context.requestHeader.get(capabilitiesHeader));
@@ -106,7 +112,7 @@ function dispatcherServices({ dispatcher, underlay }: LeaderDependencies): Parti
     session: async function* (request, context) {
       const { nodeId } = callerOf(context);
       const address = underlay.hiddenAddress(nodeId) ?? context.values.get(callerKey).address;
-      const isOurs = context.requestHeader.has(agentHeader);
+      const isOurs = runsWeft(request) || isDirectFromWeft(context);
       const reported = context.requestHeader.get(advertisedHeader) ?? "";
       const advertised = isIP(reported) === 0 ? "" : reported;
       if (isOurs) await dispatcher.refuseOlderNode(nodeId, request.description);
@@ -130,8 +136,8 @@ function dispatcherServices({ dispatcher, underlay }: LeaderDependencies): Parti
     },
     // `tasks` is left out because only agents without `assignments` need it, and volumes have their own service.
     assignments: ({ sessionId }, context) => {
-      const isOurs = context.requestHeader.has(agentHeader);
-      return dispatcher.assignments({ nodeId: callerOf(context).nodeId, sessionId, isOurs }, context.signal);
+      const { nodeId } = callerOf(context);
+      return dispatcher.assignments({ nodeId, sessionId, isOurs: dispatcher.isOurs(nodeId) }, context.signal);
     },
   };
 }

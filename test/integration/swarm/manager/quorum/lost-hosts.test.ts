@@ -48,6 +48,8 @@ test("a swarm of three managers loses hosts", async (t) => {
         await eventually("all three are there", async () => (await managers(lab, 3)).join() === all.join());
         await eventually("all three vote", async () => (await votersOf(lab.host(1))) === 3);
         assert.equal(await lab.ok(2, "info", "--format", "{{.Swarm.Managers}} {{.Swarm.ControlAvailable}}"), "3 true");
+        const asManager = await dockerd.docker("swarm", "join", "--advertise-addr", own, "--token", token, at(2));
+        assert.match(asManager.stderr, /this swarm's managers must run Weft/);
         const worker = await lab.ok(3, "swarm", "join-token", "-q", "worker");
         await dockerd.ok("swarm", "join", "--advertise-addr", own, "--token", worker, at(2));
         await lab.ok(
