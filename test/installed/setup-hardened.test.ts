@@ -87,10 +87,10 @@ test("a new user follows the README on hardened servers", async (t) => {
 
   await t.test("it asks for the password, installs, and names the rules for both directions", async () => {
     const answers = [
+      ["Continue", "y"],
       ["sudo on a", "wrong"],
       ["rejected", password],
       ["Enter for the same", ""],
-      ["Continue", "y"],
     ] as const;
     const output = (await runCounting(atTerminal(setup, answers), [1, 1])).output.replaceAll("\r", "");
     assert.ok(!output.includes(password));
