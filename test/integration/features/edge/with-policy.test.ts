@@ -60,8 +60,10 @@ test("the edges of the network under a policy", { timeout: 600_000 }, async (t) 
 
     await t.test("weft.egress and weft.address are refused where they would have no effect", async () => {
       for (const label of [`weft.egress=${floating}`, `weft.address=${floating}`]) {
+        // `weft.address` also works as a label of a service's containers.
+        const onContainers = label.startsWith("weft.egress") ? [["--container-label", label]] : [];
         for (const command of [
-          webService("misplaced", ...onManager, "--container-label", label),
+          ...onContainers.map((words) => webService("misplaced", ...onManager, ...words)),
           ["create", "--label", label, "unused"],
           ["network", "create", "--label", label, "misplaced"],
         ]) {
