@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { namespacePath } from "../../src/clients/lab/model.ts";
 import { ipBatch, runIn } from "../connectivity/hosts.ts";
 import { bootLaptop, installClient } from "../installed/ssh-hosts.ts";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { type Link, publicNetwork, type Shape } from "./shapes.ts";
 
 export interface Provider extends Readonly<Record<"a" | "b" | "laptop", BootedHost>> {
@@ -19,8 +19,7 @@ export const siteName = "shop.example.com";
 export const vpnNetwork = "10.8.0";
 
 /** The servers have what Weft's package needs, so that setup installs only that. */
-const packages =
-  "openssh-server iproute2 containerd runc crun nftables netbase procps tini rsync tcpdump xz-utils docker-cli docker-compose curl ufw wireguard-go wireguard-tools";
+const packages = `${enginePackages} openssh-server crun tcpdump xz-utils docker-cli docker-compose curl ufw wireguard-go wireguard-tools`;
 
 export const hostAddress = (network: string, index: number): string => `${network}.${11 + index}`;
 export const hostIpv6 = (index: number): string => `2001:db8:a::${11 + index}`;
