@@ -72,6 +72,7 @@ test("a dead route is not reported as served", { skip: process.getuid?.() === 0 
     await lab.ok(1, "service", "scale", "-d", "auth=1");
     await says("served");
     assert.equal(await visit(), "shop 200");
+    await addLabel("weft.http.auth=off");
 
     assert.match((await deploy("http")).output, /nothing was changed:\s+.*com.docker.lb.port/);
     await says("served");
