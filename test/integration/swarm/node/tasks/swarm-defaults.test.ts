@@ -91,7 +91,10 @@ async function body(lab: TestLab, t: TestContext): Promise<void> {
     await untilTasks("web", /Starting .*not listening on port 81 yet/);
     await update("web", "--container-label-add=weft.ready-port=off");
     await untilTasks("web", /^Running\/Running [^/]*\/(?:\nShutdown.*)+$/);
-    assert.match(await docker("service", "inspect", "web"), /"WeftAdoptedLabels": \{\s+"weft.ready-port": "off"/);
+    assert.match(
+      await docker("inspect", "--type=service", "web"),
+      /"WeftAdoptedLabels": \{\s+"weft.ready-port": "off"/,
+    );
     assert.equal(await docker("service", "inspect", "--format={{json .Spec.Labels}}", "web"), "{}");
   });
 
