@@ -108,7 +108,7 @@ test("an upgrade lists the routes that Traefik's settings would open or close, a
   await host.until(both, "200503");
 
   await install(host, current, "--no-install-recommends");
-  assert.match(await host.ok("weft http status || true"), /public\.example.*run weft http enable --traefik-labels/);
+  assert.match(await host.ok("weft http status || true"), /public\.example.*select one with traefik\.swarm\.network/);
   await host.until(both, "200503");
   await host.ok("weft http enable --traefik-labels");
   await host.until(both, "503200");
