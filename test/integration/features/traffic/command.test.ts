@@ -142,13 +142,10 @@ test("weft traffic", { timeout: 1_200_000 }, async (t) => {
 
         const finding = await eventually("the doctor finds it", async () => (await world.findings())[0]);
         assert.deepEqual([finding.code, finding.what, finding.node], ["WEFT671", what, node]);
-        const outputs: string[] = [];
-        for (const { line } of finding.commands ?? []) outputs.push(await runPrinted(lab, line));
-        assert.match(
-          outputs.at(-1) ?? "",
-          new RegExp(`^FROM.*\\n${web}\\.\\d on host\\d +${replica} on ${node} .* \\d+ reset$`, "m"),
-        );
-        t.diagnostic(`${(await doctor(lab, 1)).stdout}\n${outputs.at(-1)}`);
+        for (const { line } of finding.commands ?? []) await runPrinted(lab, line);
+        const { stdout: table } = await traffic(`${api} --by replica`);
+        assert.match(table, new RegExp(`^FROM.*\\n${web}\\.\\d on host\\d +${replica} on ${node} .* \\d+ reset$`, "m"));
+        t.diagnostic(`${(await doctor(lab, 1)).stdout}\n${table}`);
 
         await using dashboard = await startDashboard(socket);
         await using browser = await openBrowser();
