@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
 import { unshareNetwork } from "../../../../src/core/kernel/ffi/libc.ts";
@@ -12,6 +11,7 @@ import { appendPairs } from "../../../../src/features/traffic/pair-sums.ts";
 import { SocketReader } from "../../../../src/features/traffic/socket-reader.ts";
 import { parseCidr } from "../../../../src/lib/base/ip.ts";
 import { silentLog } from "../../../../src/lib/base/log.ts";
+import { readOrUndefined } from "../../../../src/lib/base/read-text.ts";
 import { eventually } from "../../../../src/lib/base/testing-eventually.ts";
 
 unshareNetwork("leave the machine's network namespace");
@@ -118,7 +118,7 @@ for (const [port, firstSource] of [
   }
 }
 
-const lacksMptcp = !existsSync("/proc/sys/net/mptcp/enabled") && "needs MPTCP";
+const lacksMptcp = readOrUndefined("/proc/sys/net/mptcp/enabled")?.trim() !== "1" && "needs MPTCP switched on";
 
 test("MPTCP connections that end in order are not reset", { skip: lacksMptcp }, async (t) => {
   for (const [server, client] of [
