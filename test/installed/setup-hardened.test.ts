@@ -101,7 +101,7 @@ test("a new user follows the README on hardened servers", async (t) => {
       const blocks = output.matchAll(new RegExp(`^  ${name} .* Run there:\n((?:    .*\n)+)`, "gm"));
       await host.ok(Array.from(blocks, ([, commands]) => commands).join(""));
       assert.equal(await host.ok("apt-mark showmanual weft; systemctl is-active fail2ban"), "weft\nactive");
-      assert.match(await host.ok("cat /etc/docker/daemon.json"), /"icc": false/);
+      assert.match(await host.ok("cat /etc/docker/daemon.json"), /"icc":false/);
     }
   });
 
