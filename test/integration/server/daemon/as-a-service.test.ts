@@ -98,7 +98,9 @@ async function underServiceManager(host: DaemonHost): Promise<void> {
     host.hangUp();
     await eventually("READY=1 again", async () => /RELOADING=1 MONOTONIC_USEC=\d+\nREADY=1/.test(heard));
     assert.equal(await host.signal("SIGTERM"), 0);
-    await eventually("STOPPING=1", async () => /STOPPING=1\nEXTEND_TIMEOUT_USEC=75000000\n/.test(heard));
+    // It asks for time to move tasks, and then to stop containers.
+    const stopping = "STOPPING=1\nEXTEND_TIMEOUT_USEC=120000000\nEXTEND_TIMEOUT_USEC=75000000\n";
+    await eventually("STOPPING=1", async () => heard.includes(stopping));
     assert.ok((await stat(at("activated"))).isSocket(), "the socket is systemd's to remove");
     host.environment = {};
     host.prefix = withActivatedSockets(at("activated2"), 2);
