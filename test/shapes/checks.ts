@@ -120,8 +120,13 @@ async function assertEverywhere(
 
 async function checkDoctor({ a, b }: Provider): Promise<void> {
   for (const host of [a, b]) {
+    // An earlier check has looked up these names in vain.
+    const report = (await host.run("weft doctor")).output.replace(
+      /^note: shop_web asked for "(missing|database)".*/gm,
+      "",
+    );
     // These codes are about this machine's load, disk and package versions.
-    assert.doesNotMatch((await host.run("weft doctor")).output, /WEFT(?!31[345]|32[01]|408)/);
+    assert.doesNotMatch(report, /WEFT(?!31[345]|32[01]|408)/);
     const { output } = await host.run("weft doctor --production --all");
     assert.match(output, /traffic between hosts: Weft does not encrypt/);
     assert.doesNotMatch(output, /WEFT908/);
