@@ -103,8 +103,7 @@ export async function apiTargets(world: World): Promise<readonly Target[]> {
     post("/weft/backups/run", "/weft/backups/run", { names: [] }),
     post("/weft/backups/prune", "/weft/backups/prune"),
     post("/weft/backups/verify", "/weft/backups/verify", { names: [] }),
-    // No service keeps this volume, so it has no snapshot.
-    post("/weft/volumes/restore", "/weft/volumes/restore", { names: ["data"], dryRun: true }, 404),
+    post("/weft/volumes/restore", "/weft/volumes/restore", { names: ["data"], dryRun: true }),
     // These two would restart weftd, and a host that is in use refuses them.
     post("/weft/restore", "/weft/restore", backup, 409),
     post("/weft/backups/recover", "/weft/backups/recover", lostSwarm, 409),
