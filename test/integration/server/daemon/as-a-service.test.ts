@@ -79,16 +79,16 @@ while True: print(s.recv(4096).decode().replace("\\n", " "), flush=True)
 async function underServiceManager(host: DaemonHost): Promise<void> {
   const at = (name: string) => join(host.directory, name);
   const manager = spawn("/usr/bin/python3", ["-c", listen, at("notify")], { stdio: ["ignore", "pipe", "inherit"] });
-  let heard = "";
+  let notifications = "";
   manager.stdout.on("data", (chunk: Buffer) => {
-    heard += String(chunk);
+    notifications += String(chunk);
   });
   try {
-    await eventually("the manager listens", async () => heard !== "");
+    await eventually("the manager listens", async () => notifications !== "");
     host.environment = { NOTIFY_SOCKET: at("notify"), WATCHDOG_USEC: "1000000" };
     host.prefix = withActivatedSockets(at("activated"), 1);
     await host.start("-H", "fd://");
-    await eventually("READY=1", async () => heard.includes("READY=1"));
+    await eventually("READY=1", async () => notifications.includes("READY=1"));
     const { stdout } = await run("docker", ["-H", `unix://${at("activated")}`, "version", "-f", "{{.Server.Os}}"]);
     assert.equal(stdout, "linux\n");
     const containerd = (await readFile(at("exec/containerd/containerd.pid"), "utf8")).trim();
@@ -96,11 +96,11 @@ async function underServiceManager(host: DaemonHost): Promise<void> {
     assert.match(inherited, /PATH=/);
     assert.doesNotMatch(inherited, /NOTIFY_SOCKET|LISTEN_|WATCHDOG_/);
     host.hangUp();
-    await eventually("READY=1 again", async () => /RELOADING=1 MONOTONIC_USEC=\d+\nREADY=1/.test(heard));
+    await eventually("READY=1 again", async () => /RELOADING=1 MONOTONIC_USEC=\d+\nREADY=1/.test(notifications));
     assert.equal(await host.signal("SIGTERM"), 0);
     // It asks for time to move tasks, and then to stop containers.
     const stopping = "STOPPING=1\nEXTEND_TIMEOUT_USEC=120000000\nEXTEND_TIMEOUT_USEC=75000000\n";
-    await eventually("STOPPING=1", async () => heard.includes(stopping));
+    await eventually("STOPPING=1", async () => notifications.includes(stopping));
     assert.ok((await stat(at("activated"))).isSocket(), "the socket is systemd's to remove");
     host.environment = {};
     host.prefix = withActivatedSockets(at("activated2"), 2);
