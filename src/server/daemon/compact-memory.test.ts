@@ -20,8 +20,10 @@ test("the heap is compacted after a burst, but not if that gains little or would
   assert.equal(shouldCompact({ ...afterBurst, sinceLookupMs: 900 }), false, "containers look up names");
 });
 
-test("the garbage of the start is collected on a busy host too, unless containers look up names", () => {
+test("the garbage of the start is collected before weftd is idle, unless that would keep somebody waiting", () => {
   const afterStart = { ...afterBurst, isFirst: true, cpuShare: 0.3 };
   assert.equal(shouldCompact(afterStart), true);
-  assert.equal(shouldCompact({ ...afterStart, sinceLookupMs: 900 }), false);
+  assert.equal(shouldCompact({ ...afterStart, runnablePerProcessor: 20 }), false, "all tasks start after a reboot");
+  assert.equal(shouldCompact({ ...afterStart, heapBytes: 500 << 20 }), false, "the heap is large");
+  assert.equal(shouldCompact({ ...afterStart, sinceLookupMs: 900 }), false, "containers look up names");
 });

@@ -31,11 +31,11 @@ export interface MemoryFacts {
 /** Whether to compact the heap now. V8 leaves the garbage of a burst for minutes, and half-empty pages for good. */
 export function shouldCompact(facts: MemoryFacts): boolean {
   const { heapBytes, compactedBytes, cpuShare, runnablePerProcessor } = facts;
-  if (facts.sinceLookupMs < minSinceLookupMs) return false;
-  if (facts.isFirst) return true;
-  const isWorthIt = heapBytes - compactedBytes >= minGrowthBytes;
   const isShort = heapBytes <= maxHeapBytes && runnablePerProcessor <= maxRunnablePerProcessor;
-  return isWorthIt && isShort && cpuShare < idleCpuShare;
+  if (!isShort || facts.sinceLookupMs < minSinceLookupMs) return false;
+
+  const isWorthIt = heapBytes - compactedBytes >= minGrowthBytes;
+  return facts.isFirst || (isWorthIt && cpuShare < idleCpuShare);
 }
 
 /** Starts the checks. They last as long as the process, and do not keep it alive. */
