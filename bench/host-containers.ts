@@ -70,7 +70,8 @@ export async function execs(samples: Samples): Promise<void> {
 
 export async function logs(samples: Samples): Promise<void> {
   // The container stays, because a busy dockerd drops the last output of one that has ended.
-  const talk = ["toolbox", "sh", "-c", "seq 2000000; sleep 100000"];
+  // Its log is larger than what Weft keeps by default.
+  const talk = ["--log-opt=max-size=1g", "toolbox", "sh", "-c", "seq 2000000; sleep 100000"];
   await using _ = await runContainers(samples, ["talker"], () => talk);
   for (const engine of samples.engines) {
     while ((await docker(engine, 0, "logs", "--tail=1", "talker")) !== "2000000") {
