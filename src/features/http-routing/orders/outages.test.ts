@@ -112,7 +112,8 @@ test("outages of the authority", { skip: hasNoPebble, concurrency: 20 }, async (
       add(`${failure} after the ${stepName}, for long, is named, and the next attempt continues`, async () => {
         await using client = await openClient(step, { isDelivered: true, respond }, Number.POSITIVE_INFINITY);
         await assert.rejects(client.order(), (error: Error) => {
-          assert.ok(error.message.startsWith(`the certificate authority at ${new URL(step[0], client.directoryUrl)}`));
+          const named = `the certificate authority at ${new URL(step[0], client.directoryUrl)}`;
+          assert.ok(error.message.startsWith(named), error);
           assert.match(error.message, message);
           return true;
         });

@@ -31,7 +31,8 @@ export async function startRelay(
     if (fault === undefined) response.writeHead(answer.status, answer.headers).end(answer.text);
     else fault.respond(response);
   };
-  const server = createServer({ cert, key }, (request, response) => {
+  // If this process is late, an idle connection could be closed just as the client's next request is sent on it.
+  const server = createServer({ cert, key, keepAliveTimeout: 0 }, (request, response) => {
     relay(request, response).catch((error: Error) => response.destroy(error));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
