@@ -49,7 +49,9 @@ export function hasRevokedOverwrite({ spec }: Service, task: Task): boolean {
 /** Such a task would go on waiting for a wrong port after its label has been corrected. */
 function awaitsFormerPort({ spec }: Service, task: Task): boolean {
   if (stateOf(task) >= TaskState.RUNNING) return false;
-  if (task.weftAwaitedPorts.length > 0) return readLabel(spec?.annotations?.labels, readyPortLabel) !== undefined;
+  const label = readLabel(spec?.annotations?.labels, readyPortLabel);
+  if (task.weftAwaitedPorts.length > 0) return label !== undefined;
+  if (task.weftMustListen && label === "off") return true;
 
   const port = readyPortOf(task.serviceAnnotations?.labels);
   return port !== undefined && port !== readyPortOf(spec?.annotations?.labels);

@@ -37,7 +37,8 @@ async function update({ replicas, update, labels = {}, oldPorts = [80], listensA
   };
   world.fate = (task) => {
     if (!startsMs.has(task.id)) startsMs.set(task.id, world.clock.now());
-    return task.weftAwaitedPorts.length > portsOf(task).length ? TaskState.STARTING : TaskState.RUNNING;
+    const awaited = Math.max(task.weftAwaitedPorts.length, task.weftMustListen ? 1 : 0);
+    return awaited > portsOf(task).length ? TaskState.STARTING : TaskState.RUNNING;
   };
   const pass = async (seconds: number) => {
     for (let left = seconds; left > 0; left -= 2) {

@@ -74,6 +74,20 @@ export async function untilListeningAsBefore(
   return undefined;
 }
 
+/**
+ * Waits until the task listens on any port or has ended. There is no limit, because the leader fails the update.
+ * Clients take a running task for a successful update, so one that must listen is not reported before.
+ */
+export async function untilListeningAnywhere(
+  { ports, isRunning, onWaiting, clock }: StartingTask,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let attempt = 0; isRunning() && ports().length === 0; attempt++) {
+    if (attempt === 0) await onWaiting("not listening on any port yet");
+    await clock.sleep(backoffMs(listenerBackoff, attempt), signal);
+  }
+}
+
 /** A port that may have been chosen at random is made up for by any other of that kind. */
 function missingPorts(awaited: readonly number[], found: readonly number[]): readonly number[] {
   const countRandom = (ports: readonly number[]) => ports.filter((port) => port >= firstRandomPort).length;

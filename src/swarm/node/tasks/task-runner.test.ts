@@ -31,6 +31,8 @@ interface World {
   readonly reported: TaskStatus[];
   readonly saved: TaskState[];
   readonly calls: string[];
+  /** The ports on which the container listens. */
+  readonly ports: number[];
   readonly done: Promise<void>;
   readonly stop: AbortController;
   until(state: TaskState): Promise<TaskStatus>;
@@ -47,6 +49,7 @@ function world(
   prepare(fake);
   const reported: TaskStatus[] = [];
   const saved: TaskState[] = [];
+  const ports = [80];
   const changes = new Hub<undefined>();
   const records = new TaskRecords({ store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)) });
   const stop = new AbortController();
@@ -62,7 +65,7 @@ function world(
         },
         drain: async () => void fake.calls.push("drain"),
         finishRequests: async () => void fake.calls.push("finish requests"),
-        listeningPorts: () => [80],
+        listeningPorts: () => ports,
         sandbox: () => undefined,
         isAvailable: () => false,
         waitForHostPorts: async () => {},
@@ -106,7 +109,7 @@ function world(
       check();
     });
   const until = (state: TaskState) => received((status) => status.state === state);
-  return { fake, runner, reported, saved, calls: fake.calls, done, stop, until, heard: received };
+  return { fake, runner, reported, saved, ports, calls: fake.calls, done, stop, until, heard: received };
 }
 
 const states = (reported: readonly TaskStatus[]) => reported.map(({ message }) => message);
@@ -308,6 +311,25 @@ test("a task that has awaited ports reports them with its start, so that the nex
   const { until, stop } = world(testTask({}, { ...onNetwork, weftAwaitedPorts: [80] }));
   assert.deepEqual((await until(TaskState.RUNNING)).weftListening?.ports, [80]);
   stop.abort();
+});
+
+test("a task that must listen can be found at once, but runs only when it listens", async () => {
+  for (const end of [TaskState.RUNNING, TaskState.FAILED]) {
+    const task = testTask({}, { ...onNetwork, weftMustListen: true });
+    const { fake, ports, calls, reported, heard, until, stop } = world(task);
+    ports.length = 0;
+    const waiting = await heard(({ err }) => err === "not listening on any port yet");
+    assert.equal(waiting.state, TaskState.STARTING);
+    assert.deepEqual(waiting.weftListening?.ports, []);
+    assert.ok(calls.includes("activate"));
+
+    if (end === TaskState.RUNNING) ports.push(8080);
+    else fake.exit("c1", 1);
+    await until(end);
+    const running = reported.find(({ state }) => state === TaskState.RUNNING);
+    assert.deepEqual(running?.weftListening?.ports, end === TaskState.RUNNING ? [8080] : undefined);
+    stop.abort();
+  }
 });
 
 test("a kill for lack of memory shows also if the first process ends with 0", async () => {

@@ -23,7 +23,7 @@ import { defaultDrainMs } from "../../shared/defaults.ts";
 import { checkHostAccess } from "../../shared/host-access.ts";
 import { isOneOff } from "../../shared/state/one-off.ts";
 import { findContainer, removeContainer, startContainer, stopContainer } from "./container-actions.ts";
-import { untilListeningAsBefore, watchPorts } from "./learnt-ports.ts";
+import { untilListeningAnywhere, untilListeningAsBefore, watchPorts } from "./learnt-ports.ts";
 import { staysUnhealthy } from "./needed-services.ts";
 import { ensureTaskImage } from "./prepare-task.ts";
 import { fitToHost, untilBindsAnswer, untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
@@ -340,17 +340,24 @@ export class TaskRunner {
     const isHealthy = isProbed(started)
       ? await withSignal(Promise.race([health.settled, exited.then(() => false)]), signal)
       : true;
-    if (readyPort !== undefined) await this.#awaitPort(readyPort, () => containers.find(containerId), signal);
-    if (awaitsLearntPorts) await this.#awaitLearntPorts(() => containers.find(containerId), signal);
-    const running = containers.find(containerId);
+    const container = () => containers.find(containerId);
+    if (readyPort !== undefined) await this.#awaitPort(readyPort, container, signal);
+    if (awaitsLearntPorts) await this.#awaitLearntPorts(container, signal);
+    const { state, sandboxId } = container();
+    if (isHealthy && state.kind === "running" && sandboxId !== undefined) {
+      await this.#context.networks().activate(sandboxId);
+    }
+    // Others can already find the task, because it may need them before it listens, and they it.
+    const mustListen = isStarting && this.#task.weftMustListen && this.#learnsPorts(started);
+    if (mustListen) await untilListeningAnywhere(this.#starting(container), signal);
+    const running = container();
     if (isHealthy && running.state.kind === "running") {
-      if (running.sandboxId !== undefined) await this.#context.networks().activate(running.sandboxId);
       if (this.#status.state < TaskState.RUNNING) {
         await this.#advance(TaskState.RUNNING, "started", {
           ...statusOfContainer(running),
           ...this.#portsOf(running),
           // A rolling update creates its next task on this report, and may have no other task to learn from.
-          ...(awaitsLearntPorts && { listening: this.#listeningPorts(running) }),
+          ...((awaitsLearntPorts || mustListen) && { listening: this.#listeningPorts(running) }),
           // `docker service ps` shows this text.
           err: [...this.#remarks, ...volumeWarnings(running.mounts)].join("; "),
         });
@@ -377,7 +384,12 @@ export class TaskRunner {
   }
 
   async #awaitLearntPorts(container: () => ContainerRecord, signal: AbortSignal): Promise<void> {
-    const starting = {
+    const remark = await untilListeningAsBefore(this.#task.weftAwaitedPorts, this.#starting(container), signal);
+    if (remark !== undefined) this.#remarks.push(remark);
+  }
+
+  #starting(container: () => ContainerRecord) {
+    return {
       ports: () => this.#listeningPorts(container()),
       isRunning: () => container().state.kind === "running",
       isCovered: () => this.#reaches(container(), this.#task.serviceAnnotations?.name ?? ""),
@@ -385,8 +397,6 @@ export class TaskRunner {
       onWaiting: (err: string) => this.#reportWait(err, container()),
       clock: this.#context.clock,
     };
-    const remark = await untilListeningAsBefore(this.#task.weftAwaitedPorts, starting, signal);
-    if (remark !== undefined) this.#remarks.push(remark);
   }
 
   #reportWait(err: string, container: ContainerRecord): Promise<void> {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formSwarm } from "../../../../support/app-image.ts";
 import { openProject } from "../../../../support/deploy.ts";
-import { eventually, type TestLab, withLab } from "../../../../support/lab.ts";
+import { command, eventually, type TestLab, withLab } from "../../../../support/lab.ts";
 
 const program = "sleep 4; echo $VERSION >/tmp/index.html; exec httpd -f -p $ADDRESS -h /tmp";
 
@@ -15,8 +15,14 @@ interface Version {
 async function openClients(lab: TestLab, resources: AsyncDisposableStack) {
   async function ofProject(name: string, port: number) {
     const project = resources.use(await openProject(lab, name));
-    const command = ["sh", "-c", program.replaceAll("$", () => "$$")];
-    const web = { image: "toolbox", command, stop_signal: "SIGKILL", ports: [`${port}:80`], deploy: { replicas: 2 } };
+    const words = ["sh", "-c", program.replaceAll("$", () => "$$")];
+    const web = {
+      image: "toolbox",
+      command: words,
+      stop_signal: "SIGKILL",
+      ports: [`${port}:80`],
+      deploy: { replicas: 2 },
+    };
     const define = (environment: Version) => project.define({ web: { ...web, environment } }, { version: "3.8" });
     return { project, define, port, service: `${name}_web` };
   }
@@ -94,6 +100,27 @@ test("updates with default settings lose no request", { timeout: 900_000, concur
         assert.match(`${failed.output}${await lab.ok(1, "service", "inspect", service)}`, /only on 127\.0\.0\.1/);
       }),
     );
-    await Promise.all(runs);
+    const single = t.test("with one replica, docker service update fails until the wait is declined", async () => {
+      const flags = ["--name=single", "-eADDRESS=80", "--network=own", "--no-resolve-image", "--stop-signal=KILL"];
+      await lab.ok(1, "network", "create", "-d", "overlay", "own");
+      await lab.ok(1, "service", "create", "-d", ...flags, "toolbox", "sh", "-c", program);
+      await eventually("it listens, and has reported that", async () =>
+        /Running (?:\d\d seconds|.*minute)/.test(await lab.ok(1, "service", "ps", "single")),
+      );
+      const update = (...changes: readonly string[]) =>
+        command(["docker", "-H", `unix://${lab.host(1).socket}`, "service", "update", "-q", ...changes, "single"], {
+          timeoutMs: 300_000,
+        });
+
+      const slow = await update("--env-add=ADDRESS=81");
+      assert.equal(slow.code, 0, slow.output);
+      const failed = await update("--env-add=ADDRESS=127.0.0.1:80");
+      assert.equal(failed.code, 1, failed.output);
+      assert.match(failed.output, /only on 127\.0\.0\.1/);
+      const declined = await update("--label-add=weft.ready-port=off");
+      assert.equal(declined.code, 0, declined.output);
+      assert.equal(await lab.ok(1, "service", "ls", "--filter=name=single", "--format={{.Replicas}}"), "1/1");
+    });
+    await Promise.all([...runs, single]);
   });
 });
