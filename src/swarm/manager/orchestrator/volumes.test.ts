@@ -93,6 +93,17 @@ test("of several replicas, one stays with the data through updates, and is the l
   assert.equal(await shown(id), "n3");
 });
 
+test("a volume is in use while a task mounts it on its node, also if the service no longer keeps it", async () => {
+  for (const change of [withReplicas(2), withReplicas(3), withLabel("ignore")]) {
+    const { world, deployOnN3 } = await openSwarm();
+    const id = await deployOnN3();
+    await world.updateService(id, change);
+    assert.partialDeepStrictEqual(volumeStatusesOf(world.objects), [{ node: "n3", taskNode: "n3", state: "in use" }]);
+    await world.updateService(id, withReplicas(0));
+    assert.partialDeepStrictEqual(volumeStatusesOf(world.objects), [{ node: "n3", state: "unused" }]);
+  }
+});
+
 test("if the replicas have all left the data's node, the last one waits for a choice", async () => {
   for (const choice of ["n1", "n3"]) {
     const { world, deployOnN3, shown, rebind, report } = await openSwarm();

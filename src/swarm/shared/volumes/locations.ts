@@ -53,7 +53,11 @@ export function allVolumeUsesOf(view: Records, task: Task): readonly VolumeUse[]
 
 /** The volumes that tie a task to a node. */
 export function volumeUsesOf(view: Records, task: Task): readonly VolumeUse[] {
-  return allVolumeUsesOf(view, task).filter(({ role }) => role === "kept" || role === "read");
+  return allVolumeUsesOf(view, task).filter(tiesTask);
+}
+
+export function tiesTask({ role }: VolumeUse): boolean {
+  return role === "kept" || role === "read";
 }
 
 /** An external volume on a share has its driver options on the nodes, and none in the service. */

@@ -9,11 +9,13 @@ import { backupVolumesOf } from "./backups.ts";
 import { dataProblemOf, hasIdentityOf } from "./claims.ts";
 import { orphanedVolumesOf } from "./inventory.ts";
 import {
+  allVolumeUsesOf,
   bindingsAt,
   hostnameIn,
   needsBoundCopy,
   type SetAsideCopy,
   setAsideCopiesOf,
+  tiesTask,
   unavailabilityOf,
   type VolumeUse,
   volumeUsesOf,
@@ -62,7 +64,11 @@ export function volumeStatusesOf(view: View): readonly VolumeStatus[] {
     if (record === undefined) continue;
     for (const binding of record.bindings) if (binding.location) add({ name, record, binding, role: "free" });
   }
-  for (const task of view.list("task").filter(isCurrent)) for (const use of volumeUsesOf(view, task)) add(use, task);
+  for (const task of view.list("task").filter(isCurrent)) {
+    // A service with several replicas keeps no volume, but one of them may run with the data.
+    const isShown = (use: VolumeUse) => tiesTask(use) || use.binding.location?.nodeId === task.nodeId;
+    for (const use of allVolumeUsesOf(view, task).filter(isShown)) add(use, task);
+  }
   return [...statuses].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, status]) => status);
 }
 
