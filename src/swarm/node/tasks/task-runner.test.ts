@@ -36,7 +36,7 @@ interface World {
   readonly done: Promise<void>;
   readonly stop: AbortController;
   until(state: TaskState): Promise<TaskStatus>;
-  heard(isWanted: (status: TaskStatus) => boolean): Promise<TaskStatus>;
+  received(isWanted: (status: TaskStatus) => boolean): Promise<TaskStatus>;
 }
 
 function world(
@@ -109,7 +109,7 @@ function world(
       check();
     });
   const until = (state: TaskState) => received((status) => status.state === state);
-  return { fake, runner, reported, saved, ports, calls: fake.calls, done, stop, until, heard: received };
+  return { fake, runner, reported, saved, ports, calls: fake.calls, done, stop, until, received };
 }
 
 const states = (reported: readonly TaskStatus[]) => reported.map(({ message }) => message);
@@ -208,18 +208,15 @@ test("a rejected task reports when what it lacked is here: its image, and a dire
   const directory = mkdtempSync(join(tmpdir(), "we-lacks-"));
   try {
     const source = join(directory, "a/b");
-    const {
-      fake,
-      until,
-      reported,
-      stop,
-      heard: received,
-    } = world(testTask({ mounts: [{ type: Mount_Type.BIND, source, target: "/b" }] }), (engine) => {
-      engine.hasImage = false;
-      engine.pull = async () => {
-        throw new EngineError("not-found", "manifest unknown");
-      };
-    });
+    const { fake, until, reported, stop, received } = world(
+      testTask({ mounts: [{ type: Mount_Type.BIND, source, target: "/b" }] }),
+      (engine) => {
+        engine.hasImage = false;
+        engine.pull = async () => {
+          throw new EngineError("not-found", "manifest unknown");
+        };
+      },
+    );
     const listen = t.mock.method(fake.imageEvents, "listen");
     const { err } = await until(TaskState.REJECTED);
     // By then the runner has found out what is missing.
@@ -239,14 +236,9 @@ test("a rejected task reports when what it lacked is here: its image, and a dire
 
 test("a task that waits for its start reports when a container gives its port free", async () => {
   const endpoint = { ports: [{ publishMode: PortConfig_PublishMode.HOST, publishedPort: 8080, targetPort: 80 }] };
-  const {
-    fake,
-    runner,
-    until,
-    reported,
-    stop,
-    heard: received,
-  } = world(testTask({}, { desiredState: TaskState.READY, endpoint }));
+  const { fake, runner, until, reported, stop, received } = world(
+    testTask({}, { desiredState: TaskState.READY, endpoint }),
+  );
   await until(TaskState.READY);
   await new Promise((resolve) => setImmediate(resolve));
   const own = fake.containers.get("c1") as ContainerRecord;
@@ -316,9 +308,9 @@ test("a task that has awaited ports reports them with its start, so that the nex
 test("a task that must listen can be found at once, but runs only when it listens", async () => {
   for (const end of [TaskState.RUNNING, TaskState.FAILED]) {
     const task = testTask({}, { ...onNetwork, weftMustListen: true });
-    const { fake, ports, calls, reported, heard, until, stop } = world(task);
+    const { fake, ports, calls, reported, received, until, stop } = world(task);
     ports.length = 0;
-    const waiting = await heard(({ err }) => err === "not listening on any port yet");
+    const waiting = await received(({ err }) => err === "not listening on any port yet");
     assert.equal(waiting.state, TaskState.STARTING);
     assert.deepEqual(waiting.weftListening?.ports, []);
     assert.ok(calls.includes("activate"));
