@@ -8,12 +8,14 @@ import { runPs } from "./containers-top.ts";
 const skip = process.getuid?.() === 0 ? needsProgram("ps").skip : "needs root";
 
 test("runPs() lists another user's process, whatever columns are chosen", { skip }, async (t) => {
-  const child = spawn("sleep", ["1000"], { uid: 65534, stdio: "ignore" });
+  const child = spawn("cat", { uid: 65534 });
   t.after(() => child.kill());
-  await once(child, "spawn");
+  // The event "spawn" can come before the kernel has stored the command line.
+  child.stdin.write("ready");
+  await once(child.stdout, "data");
   for (const args of ["-ef", "-o pid,comm", "axf"]) {
     const output = await runPs(args.split(" "), new Set([child.pid ?? 0]), t.signal);
-    assert.match(output, new RegExp(`\\b${child.pid}\\b.* sleep`), args);
+    assert.match(output, new RegExp(`\\b${child.pid}\\b.* cat`), `ps ${args}:\n${output}`);
   }
   await assert.rejects(runPs(["--no-such"], new Set([1]), t.signal), /^EngineError: ps: error: unknown/);
 });
