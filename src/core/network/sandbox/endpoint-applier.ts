@@ -111,6 +111,7 @@ export class EndpointApplier implements Disposable {
       if (live.fresh.size > 0) this.#offerDnsChains(live);
       crashPoint("sandbox.settle");
       if (live.kind === "container") await this.#deps.balancers.enter(balanced(live, next), { isTakenOver }, signal);
+      if (live.kind === "container" && live.fresh.size > 0) await this.#names.whenCurrent(next, signal);
       const hasNameServers = hasResolver && live.upstreams.some(({ from }) => from !== "host");
       await this.#deps.egress.enter(
         { id: live.id, path: live.path, attached: next, hasNameServers },

@@ -1,3 +1,4 @@
+import { withSignal } from "../../../lib/base/async.ts";
 import { shortId } from "../../../lib/base/ids.ts";
 import { type Cidr, familyOf, type IpAddress, spanOf } from "../../../lib/base/ip.ts";
 import { balancingOf, usualBalancing } from "../balancing.ts";
@@ -55,6 +56,14 @@ export class EndpointNames {
     };
     this.#deps.discovery.set({ id: network.id, hasNames: hasNames(network) }, record, member);
     this.#deps.peerTable.publishName(network.id, record);
+  }
+
+  /**
+   * Resolves when a new program would find no former virtual IP on these networks. The leader keeps those only for the
+   * containers that are older than the change.
+   */
+  whenCurrent(attached: readonly Attached[], signal: AbortSignal): Promise<void> {
+    return withSignal(this.#deps.discovery.whenCurrent(attached.map(({ network }) => network.id)), signal);
   }
 
   withdraw(endpoint: Endpoint): void {

@@ -21,6 +21,8 @@ interface KnownNetwork {
   readonly balanced: Map<string, string>;
   /** Services with a new virtual IP, and the names to publish when it is balanced. */
   readonly awaited: Map<string, ServiceState>;
+  /** Each resolves when the names of a service no longer lead to its former virtual IP. */
+  readonly moves: Set<Promise<void>>;
 }
 
 interface Known {
@@ -85,11 +87,16 @@ export class Discovery {
     this.#deps.services.deleteNetwork(networkId);
   }
 
+  /** Resolves when no name on these networks leads to a virtual IP that its service is known to have left. */
+  async whenCurrent(networkIds: readonly string[]): Promise<void> {
+    await Promise.all(networkIds.flatMap((id) => [...(this.#networks.get(id)?.moves ?? [])]));
+  }
+
   #network(id: string): KnownNetwork {
     const found = this.#networks.get(id);
     if (found !== undefined) return found;
     const watch = this.#deps.services.watch(id, (service) => this.#show(service));
-    const made: KnownNetwork = { known: new Map(), watch, balanced: new Map(), awaited: new Map() };
+    const made: KnownNetwork = { known: new Map(), watch, balanced: new Map(), awaited: new Map(), moves: new Set() };
     this.#networks.set(id, made);
     return made;
   }
@@ -107,12 +114,16 @@ export class Discovery {
       return;
     }
     if (virtualIp === undefined || network.balanced.get(serviceId) === virtualIpsOf(service)) {
+      network.awaited.delete(serviceId);
       this.#showNow(service);
       return;
     }
     const isAwaited = network.awaited.has(serviceId);
     network.awaited.set(serviceId, service);
-    if (!isAwaited) void this.#showBalanced(network, serviceId);
+    if (isAwaited) return;
+
+    const shown: Promise<void> = this.#showBalanced(network, serviceId).finally(() => network.moves.delete(shown));
+    if (network.balanced.has(serviceId)) network.moves.add(shown);
   }
 
   /** Publishes the names when all sandboxes balance the virtual IP. Never rejects. */

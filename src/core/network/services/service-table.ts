@@ -206,7 +206,7 @@ export class ServiceTable {
     const withIpv6 = tasks.filter((one) => one.ipv6?.virtualIp !== undefined);
     const virtualIpv6 = (withIpv6.find((one) => one.virtualIp === virtualIp) ?? withIpv6[0])?.ipv6?.virtualIp;
     const former = [
-      ...this.#keptVirtualIps(networkId, settings),
+      ...this.#keptVirtualIps(networkId, this.#addressSettingsOf(networkId, serviceId, tasks)),
       ...this.#recordedVirtualIps(networkId, serviceId, virtualIp),
     ];
     const formerVirtualIps = [...new Set(former)].filter((one) => one !== virtualIp && one !== virtualIpv6);
@@ -272,11 +272,24 @@ export class ServiceTable {
     return settings !== undefined && settings.version >= (newestOf(tasks)?.settingsVersion ?? 0) ? settings : undefined;
   }
 
+  /**
+   * The manager's settings, unless a task with newer ones has a virtual IP that they do not know. A higher version alone
+   * says nothing about addresses: a node gets one with each new session.
+   */
+  #addressSettingsOf(networkId: string, serviceId: string, tasks: readonly RemoteName[]): ServiceSettings | undefined {
+    const settings = this.#settings?.get(serviceId);
+    if (settings === undefined) return undefined;
+
+    const known = [getOwn(settings.virtualIps, networkId), ...formerVirtualIpsOn(networkId, settings)];
+    const newer = tasks.filter(({ settingsVersion = 0 }) => settingsVersion > settings.version);
+    return newer.every(({ virtualIp }) => known.includes(virtualIp)) ? settings : undefined;
+  }
+
   #virtualIpOf(networkId: string, serviceId: string): IpAddress | undefined {
     const tasks = [...(this.#networks.get(networkId)?.get(serviceId)?.values() ?? [])];
     const ofTasks = virtualIpOf(tasks);
     // Tasks that were made in endpoint mode dnsrr get no virtual IP.
-    return ofTasks && (getOwn(this.#settingsOf(serviceId, tasks)?.virtualIps, networkId) ?? ofTasks);
+    return ofTasks && (getOwn(this.#addressSettingsOf(networkId, serviceId, tasks)?.virtualIps, networkId) ?? ofTasks);
   }
 
   /** The former virtual IPs that the manager keeps for the service. */

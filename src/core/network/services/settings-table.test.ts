@@ -38,18 +38,19 @@ function record(last: number, change: Partial<RemoteName> = {}): RemoteName {
   };
 }
 
-function openNode() {
+function openNode(whenBalanced = async () => {}) {
   const deps = { store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)), log: silentLog };
   const settings = new SettingsTable(deps);
   const services = new ServiceTable(settings);
   const names = openNameTable();
-  const discovery = new Discovery({ names, services, balanced: async () => {} });
+  const discovery = new Discovery({ names, services, balanced: whenBalanced });
   const states = new Map<string, ServiceState>();
   services.watch("n", (state) => states.set(state.serviceId, state));
   return {
     deps,
     settings,
     states,
+    discovery,
     view: names.view(() => [{ id: "n", name: "back", links: new Map() }]),
     send: (...changed: readonly ServiceSettings[]) => settings.update({ isComplete: false, changed, removed: [] }),
     gossip: (one: RemoteName) => discovery.set({ id: "n", hasNames: true }, one),
@@ -89,6 +90,45 @@ test("DNS has one virtual IP, and the former one is balanced until another servi
   assert.deepEqual(balanced("web"), [newVip, oldVip]);
   gossip(record(12, { serviceId: "db", serviceName: "db" }));
   assert.deepEqual([balanced("web"), balanced("db")], [[newVip], [oldVip]]);
+});
+
+test("a new container waits until names have left a former virtual IP, and not for a new service", async () => {
+  let balancing = Promise.withResolvers<void>();
+  const { send, gossip, view, discovery } = openNode(() => balancing.promise);
+  gossip(record(11));
+  await discovery.whenCurrent(["n"]);
+  balancing.resolve();
+  await nextTurn();
+
+  balancing = Promise.withResolvers<void>();
+  send(settingsOf(7, { virtualIps: { n: newVip } }));
+  const found = discovery.whenCurrent(["n"]).then(() => view.lookup("web", 4));
+  await discovery.whenCurrent(["other"]);
+  await nextTurn();
+  assert.deepEqual(view.lookup("web", 4), [oldVip], "running containers do not balance the new one yet");
+  balancing.resolve();
+  assert.deepEqual(await found, [newVip]);
+});
+
+test("a task's higher version of the settings brings back no former virtual IP, and ends none", async () => {
+  const formerVirtualIps = [oldVip, parseIp("10.0.1.100")].map((address) => ({ networkId: "n", address }));
+  for (const virtualIp of [oldVip, newVip]) {
+    const { send, gossip, view, balanced } = openNode();
+    gossip(record(11));
+    send(settingsOf(7, { virtualIps: { n: newVip }, formerVirtualIps }));
+    gossip(record(12, { virtualIp, settingsVersion: 9 }));
+    await nextTurn();
+    assert.deepEqual(view.lookup("web", 4), [newVip]);
+    assert.deepEqual(balanced("web"), [newVip, ...formerVirtualIps.map(({ address }) => address)]);
+  }
+});
+
+test("a node with outdated settings takes a virtual IP that they do not know from the tasks", async () => {
+  const { send, gossip, view } = openNode();
+  send(settingsOf(7));
+  gossip(record(12, { virtualIp: newVip, settingsVersion: 9 }));
+  await nextTurn();
+  assert.deepEqual(view.lookup("web", 4), [newVip]);
 });
 
 test("under a manager that sends no settings, no virtual IP in DNS is dead either", async () => {
