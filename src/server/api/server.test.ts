@@ -5,6 +5,7 @@ import { createServer } from "node:net";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { silentLog } from "../../lib/base/log.ts";
+import { eventually } from "../../lib/base/testing-eventually.ts";
 import { fakeModules } from "./fake.ts";
 import { type ApiFixture, openFixture } from "./fixture.ts";
 import { openApi } from "./server.ts";
@@ -136,7 +137,8 @@ test("a client that never finishes its head is cut off", async () => {
   await using api = await openFixture({ headTimeoutMs: 100 });
   const slow = [api.open("GET /_ping HTTP/1.1\r\n"), api.open("")];
   await Promise.all(slow.map((client) => client.until("end")));
-  await isAlive(api);
+  // The short limit also holds for this client, and a busy machine can make it late.
+  await eventually("the server answers", async () => (await api.request("GET", "/_ping")).text === "OK");
 });
 
 test("a socket that nobody listens on is replaced, a live one and a file are not", async () => {
