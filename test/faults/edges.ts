@@ -1,7 +1,7 @@
 // The edges of the swarm's network under faults: a floating address, a service whose connections must leave from it,
 // and a laptop with WireGuard.
 import { holdersOf, lan, type MirrorServer, openMirror, pageAt, taskNamespace, weftOk } from "../support/edge.ts";
-import type { TestLab } from "../support/lab.ts";
+import { eventually, type TestLab } from "../support/lab.ts";
 import { type Laptop, openLaptop } from "../support/laptop.ts";
 import { street } from "./visitors.ts";
 
@@ -22,7 +22,7 @@ export async function openEdges(lab: TestLab): Promise<Edges> {
   await laptop.connect(await weftOk(lab, "peer", "add", "laptop", "--network", street));
   await lab.ok(1, "service", "update", "-d", "--label-add", "weft.affinity=node", "beta");
   const options = ["-d", "--no-resolve-image", "--init", "--mode", "global", "--network", street];
-  const send = `while :; do wget -q -T 1 -O /dev/null ${mirrorUrl}; sleep 0.5; done`;
+  const send = `while :; do curl -s -m 1 -o /dev/null ${mirrorUrl}; sleep 0.5; done`;
   await lab.ok(
     1,
     "service",
@@ -37,6 +37,8 @@ export async function openEdges(lab: TestLab): Promise<Edges> {
     "-c",
     send,
   );
+  // Senders that send nothing would pass the check of their addresses.
+  await eventually("the senders reach the mirror", async () => mirror.clients.length >= lab.hosts.length);
   const owned = stack.move();
   return { broken: () => findBroken(lab, { mirror, laptop }), [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }

@@ -41,7 +41,7 @@ test("outgoing connections of a service with weft.egress", { timeout: 900_000 },
     const on = (host: number) => ["--network", "back", "--constraint", `node.hostname==host${host}`];
     const setEgress = (value: string) =>
       lab.ok(1, "service", "update", "--detach", "--label-add", `weft.egress=${value}`, "mail");
-    const callAtOnce = `while :; do wget -q -T 1 -O /dev/null ${url}; sleep 0.2; done & hostname >/tmp/index.html; exec httpd -f -h /tmp`;
+    const callAtOnce = `while :; do curl -s -m 1 -o /dev/null ${url}; sleep 0.2; done & hostname >/tmp/index.html; exec httpd -f -h /tmp`;
     let task = "";
 
     await t.test("bad labels are refused", async () => {
@@ -80,6 +80,7 @@ test("outgoing connections of a service with weft.egress", { timeout: 900_000 },
 
     await t.test("they leave from another node's address, and published ports still answer", async () => {
       await must(lab.inHost(2, "ip", "address", "add", `${fixed}/24`, "dev", "eth0"));
+      await eventually("the task's own calls arrive", async () => mirror.clients.length > 0);
       await untilPage(task, url, exactly(fixed));
       await untilPage(lan(lab), `http://${lab.host(3).address}:8080/`, /^[0-9a-f]{12}$/);
       await untilPage(lan(lab), `http://${lab.host(1).address}:8081/`, /^[0-9a-f]{12}$/);
