@@ -65,6 +65,8 @@ export class DriftWatcher implements Disposable {
 
   /** Notes the number of a namespace as seen from the host's. Numbers of removed namespaces are reused. */
   name(number: number, ns: Netns): void {
+    // Unread events with this number are those of its former namespace.
+    for (const read of this.#readers.values()) read();
     this.#namespaces.set(number, ns);
   }
 
