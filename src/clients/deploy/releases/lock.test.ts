@@ -5,6 +5,16 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import type { DockerApi } from "../observe/docker-api.ts";
 import { lockStack } from "./lock.ts";
 
+function apiOf(respond: (request: string, body: object | undefined) => unknown): DockerApi {
+  return {
+    call: async <Response>(method: string, path: string, body?: object) =>
+      respond(`${method} ${path}`, body) as Response,
+    upload: () => assert.fail(),
+    bytes: async () => assert.fail(),
+    events: async () => Object.assign(new PassThrough(), { [Symbol.dispose]() {} }),
+  };
+}
+
 test("an expired lock is taken over, and its former holder neither changes nor unlocks anything", async (t) => {
   t.mock.timers.enable({ apis: ["Date"] });
   let renewals = 0;
@@ -24,13 +34,7 @@ test("an expired lock is taken over, and its former holder neither changes nor u
     configs = [created];
     return created;
   };
-  const api: DockerApi = {
-    call: async <Response>(method: string, path: string, body?: object) =>
-      respond(`${method} ${path}`, body) as Response,
-    upload: () => assert.fail(),
-    bytes: async () => assert.fail(),
-    events: async () => Object.assign(new PassThrough(), { [Symbol.dispose]() {} }),
-  };
+  const api = apiOf(respond);
   const lock = (holder: string) =>
     lockStack(api, { stack: "shop", holder, report: assert.fail, cleanUpApi: () => api }, new AbortController().signal);
   await using suspended = await lock("ann");
@@ -44,4 +48,21 @@ test("an expired lock is taken over, and its former holder neither changes nor u
   t.mock.timers.tick(59_000);
   await next.call("DELETE", "/services/c");
   assert.equal(renewals, 1, "a lock that is about to expire is renewed before a change");
+});
+
+test("a deployment that waits for a lock notices that the manager's clock was corrected", async () => {
+  const times = ["2025-12-30T10:00:00Z", "2026-01-01T10:01:00Z"];
+  const left = { ID: "left", Spec: { Labels: {} }, Version: { Index: 1 }, UpdatedAt: "2026-01-01T10:00:00Z" };
+  let isLocked = true;
+  const respond = (request: string): unknown => {
+    if (request === "GET /info") return { SystemTime: times.shift() };
+    if (request.startsWith("GET /configs")) return [left];
+    if (request === "DELETE /configs/left") isLocked = false;
+    if (request === "POST /configs/create" && isLocked) throw new EngineError("conflict", "it exists");
+    return { ID: "own" };
+  };
+  const api = apiOf(respond);
+  const options = { stack: "shop", holder: "bob", report: () => {}, cleanUpApi: () => api };
+  await using _ = await lockStack(api, options, AbortSignal.timeout(50_000));
+  assert.deepEqual({ isLocked, times }, { isLocked: false, times: [] });
 });

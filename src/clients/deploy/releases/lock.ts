@@ -119,7 +119,8 @@ async function acquire(api: DockerApi, options: LockOptions, signal: AbortSignal
     reportWaiting(contention, options);
     earlier = lock;
 
-    if (leftMs > 0) await changes.next(Math.min(leftMs, deadline - performance.now()), signal);
+    // No event says that the manager's clock has been set.
+    if (leftMs > 0) await changes.next(Math.min(leftMs, renewalMs, deadline - performance.now()), signal);
     else await removeExpired(api, lock.ID);
   }
 }
