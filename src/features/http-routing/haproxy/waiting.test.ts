@@ -104,6 +104,8 @@ describe("held requests run only if their clients still wait", { skip: hasNoHapr
       }
       for (const socket of leaving) socket.destroy();
       cancelled.stream.close(constants.NGHTTP2_CANCEL);
+      // The relay runs in this process, and could pass these ends on only after the task has come.
+      if (isRelayed) await untilHeld();
       late.end();
       const responseHttp2 = once(waitingHttp2.stream, "response");
       await haproxy.serve({ ...servedBy({}), table, tasksOf: () => [task.server] }, never);
