@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { silentLog } from "../../lib/base/log.ts";
 import { sendEndless } from "../../lib/base/testing-endless.ts";
+import { maximumJsonBytes } from "./body.ts";
 import { fakeModules } from "./fake.ts";
 import { openFixture } from "./fixture.ts";
 import { bodyOf } from "./request-body.ts";
@@ -14,13 +15,13 @@ import { openApi } from "./server.ts";
 
 const mebibyte = Buffer.alloc(1024 * 1024, "x");
 
+function write(socket: NodeJS.WritableStream, data: Buffer | string): Promise<void> {
+  return new Promise((resolve, reject) => socket.write(data, (error) => (error ? reject(error) : resolve())));
+}
+
 /** Sends the whole body even if a response comes meanwhile, as some clients do that read the answer afterwards. */
 async function send(socket: NodeJS.WritableStream, mebibytes: number): Promise<void> {
-  for (let i = 0; i < mebibytes; i++) {
-    await new Promise<void>((resolve, reject) => {
-      socket.write(mebibyte, (error) => (error ? reject(error) : resolve()));
-    });
-  }
+  for (let i = 0; i < mebibytes; i++) await write(socket, mebibyte);
 }
 
 const head = (path: string, mebibytes: number, more = "") =>
@@ -88,6 +89,39 @@ test("a body that never ends is answered, then its connection ends, and memory s
   const grownBytes = process.memoryUsage().rss - before;
   assert.ok(grownBytes < 150 << 20, `memory grew by ${grownBytes >> 20} MiB`);
 });
+
+const upgrade = "Connection: Upgrade\r\nUpgrade: tcp\r\n";
+const tooLarge = "x".repeat(maximumJsonBytes + 1);
+
+for (const [name, status, request] of [
+  ["stdin for an unknown container", 404, head("/containers/nope/attach?stdin=1", 0, upgrade)],
+  ["stdin without Upgrade", 404, head("/containers/nope/attach?stdin=1", 0)],
+  ["too large a body for an exec", 400, head("/exec/x/start", 64, upgrade) + tooLarge],
+  ["headers that are too long", 431, `GET /_ping HTTP/1.1\r\nX-Long: ${mebibyte}${"x".repeat(5000)}`],
+  ["a broken chunk", 400, "POST /containers/create HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n"],
+  ["what is not HTTP", 400, "hello\r\n\r\n"],
+] as const) {
+  test(`a client that is still sending ${name} has time to read the refusal`, { timeout: 120_000 }, async (t) => {
+    await using api = await openFixture();
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    try {
+      const client = api.open(request);
+      await once(client.socket, "end");
+      assert.ok(client.received.startsWith(`HTTP/1.1 ${status} `), client.received);
+      // A closed socket would fail these writes, and clients report that instead of a response that they have not read.
+      await write(client.socket, "more");
+      await once(api.open("GET /_ping HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n").socket, "end");
+      await write(client.socket, "and more, when the server has had its turn");
+
+      const failed = once(client.socket, "error");
+      client.socket.write(Buffer.alloc(64 << 20));
+      t.mock.timers.runAll();
+      assert.match((await failed)[0].code, /^(EPIPE|ECONNRESET)$/);
+    } finally {
+      t.mock.timers.reset();
+    }
+  });
+}
 
 test("a client may leave while a route pauses between two reads of its body", async () => {
   const request = new IncomingMessage(new Socket());

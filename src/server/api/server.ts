@@ -270,6 +270,8 @@ class ApiServer {
       }
       const response = errorResponse(error);
       if (response.isInternal) this.#logFailure(request, error, gone.signal.aborted);
+      // The rest of its body may have no end.
+      request.pause();
       refuseHijack(socket, {
         status: response.status,
         reason: STATUS_CODES[response.status] ?? "Error",
@@ -412,6 +414,8 @@ async function send(response: ServerResponse, reply: Reply): Promise<void> {
 }
 
 function rejectMalformedRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
+  // The parser reports its error again for all that comes after the refusal.
+  if (socket.writableEnded) return;
   socket.on("error", () => socket.destroy());
   if (error.code === "ECONNRESET" || !socket.writable) {
     socket.destroy();

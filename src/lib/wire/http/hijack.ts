@@ -60,12 +60,19 @@ function closeWhenIdle(socket: Duplex): void {
   socket.resume();
 }
 
-/** Answers an upgrade request with an ordinary response and closes the connection. */
+/** As long as in Go's server. */
+const lingerMs = 500;
+
+/**
+ * Answers an upgrade request with an ordinary response, and closes the connection a moment later. A client that is
+ * still sending would otherwise get a reset before it has read the response (RFC 9112, section 9.6).
+ */
 export function refuseHijack(
   socket: Duplex,
   response: { readonly status: number; readonly reason: string; readonly body: string },
 ): void {
   socket.on("error", () => socket.destroy());
+  socket.pause();
   const body = Buffer.from(response.body);
   socket.end(
     Buffer.concat([
@@ -75,8 +82,8 @@ export function refuseHijack(
       ),
       body,
     ]),
-    () => socket.destroy(),
   );
+  setTimeout(() => socket.destroy(), lingerMs).unref();
 }
 
 function head(request: IncomingMessage, contentType: string, headers: readonly string[]): string {
