@@ -123,6 +123,18 @@ describe("NodeLogBroker", () => {
     );
   });
 
+  it("asks for the log of a task that still waits for its port or its health check", async (t) => {
+    const { broker, listen, putTask } = await setUp(["a"]);
+    await putTask("t-a", "a", TaskState.STARTING);
+    const agent = listen("a");
+    const read = reading(broker.subscribe(selector, everything, t.signal));
+    await sleepMs(1);
+    const { id } = agent.requested[0] ?? assert.fail("the node was not asked");
+    await broker.publish("a", sending(lines("a", id, [1, "listening on 127.0.0.1\n"]), end(id)));
+    await read.done;
+    assert.deepEqual(read.texts(), ["t-a: listening on 127.0.0.1"]);
+  });
+
   it("does not wait for a node that is away or goes away, and says so for each of its tasks", async () => {
     const { broker, listen, putTask } = await setUp(["a", "dead", "dying"]);
     await putTask("t-second", "dead", TaskState.FAILED);

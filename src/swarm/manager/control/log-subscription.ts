@@ -208,13 +208,13 @@ export class LogSubscription {
     return this.#tasks.has(task.id) || this.#services.has(task.serviceId);
   }
 
-  /** Tasks that are on a node. For services without `follow`, only those that ever ran. */
+  /** Tasks that are on a node. For services without `follow`, only those whose program may have been started. */
   #matching(): readonly Task[] {
     const { objects } = this.#options;
     const named = [...this.#tasks].flatMap((id) => objects.get("task", id) ?? []);
     const ofServices = [...this.#services].flatMap((id) => objects.tasksOf("service", id));
-    const hasRun = (task: Task) => this.#isFollowing || stateOf(task) >= TaskState.RUNNING;
-    return [...new Set([...named, ...ofServices.filter(hasRun)])].filter(({ nodeId }) => nodeId !== "");
+    const mayHaveLog = (task: Task) => this.#isFollowing || stateOf(task) >= TaskState.STARTING;
+    return [...new Set([...named, ...ofServices.filter(mayHaveLog)])].filter(({ nodeId }) => nodeId !== "");
   }
 
   #servicesWithKeptLogs(): readonly string[] {

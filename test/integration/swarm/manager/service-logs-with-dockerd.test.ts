@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { readdir, readFile, readlink } from "node:fs/promises";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { plugIn, withDockerd } from "../../../support/dockerd.ts";
 import { eventually, type Result, type TestLab, withLab } from "../../../support/lab.ts";
@@ -114,7 +114,14 @@ async function containerOf(worker: Engine, service: string, slot: number): Promi
 const say = async (worker: Engine, slot: number, word: string) =>
   worker.ok("exec", await containerOf(worker, "talk", slot), "sh", "-c", `echo ${word} >/say`);
 
-async function readLogs(t: import("node:test").TestContext, manager: Engine, worker: Engine): Promise<void> {
+interface Pair {
+  readonly manager: Engine;
+  readonly worker: Engine;
+  /** The manager shows these lines of two tasks that are still starting. */
+  readonly whileStarting: string;
+}
+
+async function readLogs(t: TestContext, { manager, worker, whileStarting }: Pair): Promise<void> {
   await manager.ok("swarm", "init", "--advertise-addr", manager.address);
   const token = await manager.ok("swarm", "join-token", "-q", "worker");
   await worker.ok("swarm", "join", "--token", token, `${manager.address}:2377`);
@@ -203,6 +210,19 @@ async function readLogs(t: import("node:test").TestContext, manager: Engine, wor
       ["out last"],
     );
   });
+
+  await t.test("of a task that waits for its health check", async () => {
+    const check = ["--health-cmd", "false", "--health-start-period", "1h"];
+    await manager.ok("service", "create", ...options, ...check, "--name", "slow", image, "sh", "-c", parrot);
+    await eventually("both tasks are starting and have written", async () => {
+      const states = await manager.ok("service", "ps", "--format", "{{.CurrentState}}", "slow");
+      const containers = linesOf(await worker.ok("ps", "-q"));
+      const logs = await Promise.all(containers.map((id) => worker.ok("logs", id)));
+      return states.match(/^Starting/gm)?.length === 2 && logs.join() === "first,first";
+    });
+    assert.equal(await manager.ok("service", "logs", "--raw", "slow"), whileStarting);
+    await manager.ok("service", "rm", "slow");
+  });
   await worker.ok("swarm", "leave");
   await manager.ok("swarm", "leave", "--force");
 }
@@ -220,8 +240,12 @@ test("service logs between a real dockerd and us", { skip, timeout: 1_800_000 },
       const pidFile = dockerd.socket.replace(/sock$/, "pid");
       const theirs: Engine = { ...dockerd, hostname: name, address, pidFile };
       for (const { ok } of [ours(lab), theirs]) await ok("tag", "toolbox:latest", image);
-      await t.test("we manage, dockerd runs", (inner) => readLogs(inner, ours(lab), theirs));
-      await t.test("dockerd manages, we run", (inner) => readLogs(inner, theirs, ours(lab)));
+      await t.test("we manage, dockerd runs", (inner) =>
+        readLogs(inner, { manager: ours(lab), worker: theirs, whileStarting: "first\nfirst" }),
+      );
+      await t.test("dockerd manages, we run", (inner) =>
+        readLogs(inner, { manager: theirs, worker: ours(lab), whileStarting: "" }),
+      );
     });
   });
 });
