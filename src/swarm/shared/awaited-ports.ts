@@ -4,11 +4,11 @@ import { readLabel } from "../../lib/base/labels/read.ts";
 import { readyPortLabel, waitsBeyondTimeout } from "../../lib/base/ready-port.ts";
 import type { Service, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskSpecSchema } from "../../lib/wire/gen/swarm_specs_pb.ts";
-import { TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
+import { TaskState, UpdateStatus_UpdateState } from "../../lib/wire/gen/swarm_types_pb.ts";
 import { hasExclusiveSlots } from "./exclusive-slots.ts";
 import { hasOwnHealthCheck } from "./service-labels.ts";
 import { madeIn } from "./state/objects.ts";
-import { stateOf } from "./state/tasks.ts";
+import { isLive, stateOf } from "./state/tasks.ts";
 
 export const maxLearntPorts = 16;
 
@@ -34,14 +34,19 @@ export function isServing(task: Task): boolean {
  * its files, which a rollback would interrupt. A blue-green release has its own checks.
  * @param predecessors the other tasks of its slot.
  */
-export function mustListen({ spec, jobStatus }: Service, predecessors: readonly Task[]): boolean {
+export function mustListen({ spec, jobStatus, updateStatus }: Service, predecessors: readonly Task[]): boolean {
   const labels = spec?.annotations?.labels;
   const port = readLabel(labels, readyPortLabel);
   if (port === "off" || (port !== undefined && waitsBeyondTimeout(labels))) return false;
   if (hasOwnHealthCheck(spec) || hasExclusiveSlots(spec) || jobStatus !== undefined) return false;
 
   const isOutdated = (task: Task) => task.spec && spec?.task && !equals(TaskSpecSchema, task.spec, spec.task);
-  return predecessors.some((task) => stateOf(task) === TaskState.RUNNING && isListening(task) && isOutdated(task));
+  const outdated = predecessors.filter((task) => isLive(task) && isOutdated(task));
+  if (outdated.some((task) => stateOf(task) === TaskState.RUNNING && isListening(task))) return true;
+
+  // The next attempt is judged like the one that still waits for a port. The way back must stay open for a slow program.
+  const isRollback = updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
+  return !isRollback && outdated.some((task) => stateOf(task) < TaskState.RUNNING && task.weftMustListen);
 }
 
 /** Whether its node has found no port that others can reach. */

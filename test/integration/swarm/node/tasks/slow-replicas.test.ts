@@ -114,9 +114,11 @@ test("updates with default settings lose no request", { timeout: 900_000, concur
 
       const slow = await update("--env-add=ADDRESS=81");
       assert.equal(slow.code, 0, slow.output);
-      const failed = await update("--env-add=ADDRESS=127.0.0.1:80");
-      assert.equal(failed.code, 1, failed.output);
-      assert.match(failed.output, /only on 127\.0\.0\.1/);
+      for (const port of [80, 81]) {
+        const failed = await update(`--env-add=ADDRESS=127.0.0.1:${port}`);
+        assert.equal(failed.code, 1, failed.output);
+        assert.match(failed.output, /only on 127\.0\.0\.1/);
+      }
       const declined = await update("--label-add=weft.ready-port=off");
       assert.equal(declined.code, 0, declined.output);
       assert.equal(await lab.ok(1, "service", "ls", "--filter=name=single", "--format={{.Replicas}}"), "1/1");
