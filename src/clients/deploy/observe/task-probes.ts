@@ -10,6 +10,7 @@ export interface FailedCheck {
 }
 
 interface Inspected {
+  readonly Id: string;
   readonly State: {
     readonly Health?: { readonly Log?: readonly { readonly ExitCode: number; readonly Output: string }[] };
   };
@@ -36,7 +37,10 @@ export function taskProbes(api: DockerApi, service: string) {
     },
     /** Its last health check, if that has failed. */
     async failedCheck(task: Task): Promise<FailedCheck | undefined> {
-      const log = (await inspect(task))?.State.Health?.Log ?? [];
+      const container = await inspect(task);
+      // A check that began while the container was ending has not run.
+      const tooLate = `container ${container?.Id} is not running`;
+      const log = container?.State.Health?.Log?.filter(({ Output }) => Output !== tooLate) ?? [];
       if (log.at(-1)?.ExitCode === 0) return undefined;
       // The very last check may have been killed with the container.
       const last = log.slice(-2).findLast(({ Output }) => Output !== "") ?? log.at(-1);
