@@ -48,6 +48,8 @@ services:
   db:
     ${source}
     volumes: [data:/data]
+    # The emulator can need over ten seconds for the programs that run during a backup's pause.
+    deploy: { labels: { weft.backup.max-pause: 2m } }
 volumes:
   data:
 `;
