@@ -162,13 +162,13 @@ function directOptions(lookup: LookupFunction) {
   return { lookup, autoSelectFamily: true };
 }
 
-/** The addresses of a host; empty if its name cannot be resolved. */
+/** The addresses of a host; empty if its name cannot be resolved. Only for callers that allow the least without any. */
 export function lookUpKnownAddresses(host: string): Promise<readonly string[]> {
   return lookUpAddresses(host).catch(() => []);
 }
 
 /** Looks a name up as Node's sockets do. */
-function lookUpAddresses(host: string, options: LookupOptions = {}): Promise<readonly string[]> {
+export function lookUpAddresses(host: string, options: LookupOptions = {}): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     dns.lookup(host, { ...options, all: true }, (error, found) => {
       if (error === null) resolve(found.map(({ address }) => address));

@@ -1,8 +1,11 @@
 // The destination policy for git's own protocol and for ssh. `GitProxy` sees neither, so their names are looked up here.
-import { classOf, DestinationPolicy } from "../../../lib/base/destination-policy.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
-import { lookUpKnownAddresses } from "../../../lib/base/http-agents.ts";
+import { classOf, DestinationError, DestinationPolicy } from "../../../lib/base/destination-policy.ts";
+import { EngineError, messageOf } from "../../../lib/base/errors.ts";
+import { lookUpAddresses, lookUpKnownAddresses } from "../../../lib/base/http-agents.ts";
+import { runInGroup } from "../../../lib/base/process-group.ts";
 import { hostOf } from "../../../lib/base/url-host.ts";
+
+const maxSshSettingsLength = 1 << 16;
 
 const account = String.raw`(?:[\w.+-]+@)?`;
 const host = String.raw`(?<host>[\w.-]+|\[[\da-f:.]+\])`;
@@ -42,7 +45,7 @@ export async function destinationPolicyOf(address: string): Promise<DestinationP
   const policy = new DestinationPolicy({ start: server.href, remedy });
   if (isHttp(server)) return policy;
 
-  // Any of the addresses may be the one that responds.
+  // Any of the addresses may be the one that responds. Without any, the server counts as public, which allows the least.
   const addresses = await lookUpKnownAddresses(hostOf(server));
   const [first] = addresses;
   if (first !== undefined && addresses.every((one) => classOf(one) === classOf(first))) {
@@ -52,12 +55,37 @@ export async function destinationPolicyOf(address: string): Promise<DestinationP
 }
 
 /**
- * Checks the address of a submodule. An unknown name passes, because it may be an alias in the configuration of ssh.
+ * Checks the address of a submodule. A name that cannot be resolved is refused, because git's own lookup may succeed.
+ * The exception is an alias in the configuration of ssh, whose server the operator has chosen.
+ * @param environment that of git.
  * @throws {DestinationError}
  */
-export async function checkSubmodule(address: string, policy: DestinationPolicy): Promise<void> {
+export async function checkSubmodule(
+  address: string,
+  { policy, environment }: { readonly policy: DestinationPolicy; readonly environment: NodeJS.ProcessEnv },
+  signal: AbortSignal,
+): Promise<void> {
   if (/^https?:\/\//.test(address)) return;
 
   const server = serverOf(address);
-  for (const one of await lookUpKnownAddresses(hostOf(server))) policy.filter(server, [one]);
+  const name = hostOf(server);
+  const addresses = await lookUpAddresses(name).catch(async (error: unknown) => {
+    if (server.protocol !== "git:" && (await isSshAlias(name, environment, signal))) return [];
+    const remedy = "try again, or clone the repository yourself and build from the directory";
+    const text = `cannot check where the submodule on ${name} leads: ${messageOf(error)}; ${remedy}`;
+    throw new DestinationError("unavailable", text, { cause: error });
+  });
+  for (const one of addresses) policy.filter(server, [one]);
+}
+
+/** Whether ssh would connect to another host or through a proxy, and so not look this name up. */
+async function isSshAlias(name: string, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<boolean> {
+  const options = { env, withStdout: true, maxStderrLength: maxSshSettingsLength };
+  // With -G, ssh prints its settings for the host and does not connect. setpriv gives a missing ssh an exit code.
+  const command = ["setpriv", "--pdeathsig", "KILL", "ssh", "-G", "-T", "--", name] as const;
+  const { status, stderr: settings } = await runInGroup(command, options, signal);
+  if (status !== 0) return false;
+
+  const hostName = /^hostname (.+)$/m.exec(settings)?.[1] ?? name;
+  return hostName.toLowerCase() !== name.toLowerCase() || /^proxy(?:command|jump) /m.test(settings);
 }

@@ -3,7 +3,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../lib/base/clock.ts";
-import { DestinationError, type DestinationPolicy } from "../../../lib/base/destination-policy.ts";
+import { DestinationError } from "../../../lib/base/destination-policy.ts";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
 import { installCommand } from "../../../lib/base/host-packages.ts";
 import { HttpAgents } from "../../../lib/base/http-agents.ts";
@@ -85,14 +85,15 @@ export async function fetchRepository(
       await inside("checkout", "--quiet", ref);
     }
   }
-  await fetchSubmodules(place, { git, policy });
+  const check = (submodule: string) => checkSubmodule(submodule, { policy, environment: variables }, until);
+  await fetchSubmodules(place, { git, check });
   return await directoryIn(place, directory);
 }
 
 /** Goes down one level at a time, because each submodule can name further servers. */
 async function fetchSubmodules(
   place: string,
-  { git, policy }: { readonly git: Git; readonly policy: DestinationPolicy },
+  { git, check }: { readonly git: Git; readonly check: (address: string) => Promise<void> },
 ): Promise<void> {
   const inside: Git = (...args) => git("-C", place, ...args);
 
@@ -101,11 +102,11 @@ async function fetchSubmodules(
   const addresses = submoduleAddressesIn(await inside("config", "--local", "--null", "--list"));
   if (addresses.length === 0) return;
 
-  for (const address of addresses) await checkSubmodule(address, policy);
+  for (const address of addresses) await check(address);
   await inside("submodule", "--quiet", "update", "--depth=1");
 
   const paths = await inside("submodule", "--quiet", "foreach", String.raw`printf '%s\0' "$sm_path"`);
-  for (const path of paths.split("\0").slice(0, -1)) await fetchSubmodules(join(place, path), { git, policy });
+  for (const path of paths.split("\0").slice(0, -1)) await fetchSubmodules(join(place, path), { git, check });
 }
 
 /** The addresses of the submodules that git will fetch, in the output of `git config --null --list`. */
