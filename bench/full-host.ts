@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type KernelOperations, kernelOperations } from "../src/core/kernel/mod.ts";
-import { testSpec } from "../src/core/network/testing.ts";
+import { testSpec } from "../src/core/network/testing/records.ts";
 import { parseCidr } from "../src/lib/base/ip.ts";
 import { openWorld, shell, type World } from "../test/support/network-world.ts";
 

@@ -2,7 +2,7 @@
 // least and most in milliseconds.
 import { test } from "node:test";
 import type { KernelObject } from "../src/core/kernel/mod.ts";
-import { testSpec } from "../src/core/network/testing.ts";
+import { testSpec } from "../src/core/network/testing/records.ts";
 import { parseIp, parseMac } from "../src/lib/base/ip.ts";
 import { inOwnMachine, openWorld, type World } from "../test/support/network-world.ts";
 import { quantile } from "./figures.ts";

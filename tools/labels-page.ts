@@ -1,6 +1,6 @@
 // Makes docs/labels.md from the table of labels.
 
-import { settingLabels } from "../src/core/network/label-settings.ts";
+import { settingLabels } from "../src/core/network/labels/settings.ts";
 import { labelDefaults } from "../src/lib/base/labels/defaults.ts";
 import { presentNames } from "../src/lib/base/labels/earlier-names.ts";
 import { truth } from "../src/lib/base/labels/grammars.ts";

@@ -1,7 +1,11 @@
 // Makes docs/network-options.md from the tables of options and flags.
 
-import { declaredDrivers, type Setting } from "../src/core/network/ignored-settings/model.ts";
-import { endpointOptions, networkFlags, networkOptions } from "../src/core/network/ignored-settings/table.ts";
+import { declaredDrivers, type Setting } from "../src/core/network/diagnostics/ignored-settings/model.ts";
+import {
+  endpointOptions,
+  networkFlags,
+  networkOptions,
+} from "../src/core/network/diagnostics/ignored-settings/table.ts";
 
 export function networkOptionsPage(): string {
   const sharedOptions = [...networkOptions].filter(

@@ -7,7 +7,7 @@ import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { ConnectError } from "@connectrpc/connect";
 import type { DockerApi, Stack } from "../../src/clients/deploy/mod.ts";
 import { releasesIn } from "../../src/clients/deploy/releases/releases.ts";
-import { decideTraffic, type TaskFacts } from "../../src/core/network/task-traffic.ts";
+import { decideTraffic, type TaskFacts } from "../../src/core/network/model/task-traffic.ts";
 import { ReceivedRoutes } from "../../src/features/http-routing/received-routes.ts";
 import type { Proxies } from "../../src/features/releases/release-checks.ts";
 import { parseIp } from "../../src/lib/base/ip.ts";

@@ -16,7 +16,7 @@ import {
   serviceWorkload,
   usualBalancing,
 } from "../../src/core/network/mod.ts";
-import { testSpec } from "../../src/core/network/testing.ts";
+import { testSpec } from "../../src/core/network/testing/records.ts";
 import { type IpAddress, parseCidr, parseIp } from "../../src/lib/base/ip.ts";
 import { eventually } from "./lab.ts";
 import { hostIp, noSwarm, openWorld, outsideIp, shell } from "./network-world.ts";

@@ -61,7 +61,7 @@ function problemsBetweenModules(file: string, targets: readonly string[]): reado
     if (to === undefined || to === from) return [];
     const isDown = narrow[from]?.includes(to) ?? modules.indexOf(to) > modules.indexOf(from);
     if (!isDown) return [`${file}: ${from} must not import ${to}`];
-    // A folder inside a module may have a mod.ts of its own, such as network/ipam/mod.ts. Tests and their helpers
+    // A folder inside a module may have a mod.ts of its own, such as network/networks/ipam/mod.ts. Tests and their helpers
     // may import any file.
     const isOpen = open.has(to) || openTo[to]?.includes(from) === true || /\.test\.ts$|\/testing-/.test(file);
     return isOpen || target.endsWith("/mod.ts") ? [] : [`${file}: import ${target} through its mod.ts`];

@@ -110,7 +110,7 @@ test("a change calls for the tests of its folder, and for the unit tests whose i
     assert.ok(dns.includes(file), file);
   assert.ok(!dns.includes("test/integration/core/network/drivers/macvlan/connectivity.test.ts"));
   assert.ok(
-    testsOf(home, ["src/core/network/networks.ts"]).includes(
+    testsOf(home, ["src/core/network/interfaces/networks.ts"]).includes(
       "test/integration/core/network/drivers/macvlan/connectivity.test.ts",
     ),
   );

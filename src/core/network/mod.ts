@@ -3,13 +3,19 @@
  * contain and answers DNS; `kernel/` applies it. It learns about the cluster through `SwarmNetworks` and `PeerTable`.
  */
 
-export { usualBalancing } from "./balancing.ts";
-export { networkCodec } from "./catalogue/records.ts";
-export { defaultNetworksConfig, type NetworksConfig } from "./config.ts";
-export { checkConfiningLabels } from "./confining-labels.ts";
-export type { ContainerNetworks } from "./containers.ts";
-export type { ProbePath, ProbePaths } from "./data-path/mod.ts";
-export { type DataPath, dataPathLinks } from "./data-path-address.ts";
+export { strayCounter } from "./cluster/data-path-link.ts";
+export {
+  checkWeftNames,
+  type IgnoredSetting,
+  ignoredEndpointSettings,
+  whyPortsAreIgnored,
+} from "./diagnostics/ignored-settings/mod.ts";
+export { bypassingPorts, testBeforeObeying } from "./diagnostics/reach/before-obeying.ts";
+export type { FirewallReport, PortReport } from "./diagnostics/reach/explain.ts";
+export { type PlannedPort, plannedPortAt } from "./diagnostics/reach/probe.ts";
+export type { Reach } from "./diagnostics/reach/reach.ts";
+export type { NetworkReader } from "./diagnostics/readings/mod.ts";
+export type { TableUsage } from "./diagnostics/table-usage.ts";
 export { localDomain, type Upstream } from "./dns/dns.ts";
 export { resendMs } from "./dns/exchange.ts";
 export { type HostFailure, hostFailureSchema, isLocalName } from "./dns/failed-lookups.ts";
@@ -20,39 +26,28 @@ export type { TimedQuery, UpstreamHistory } from "./dns/upstream-log.ts";
 export { gatewayBridgeName } from "./drivers/bridge/gateway-bridge.ts";
 export { bridgeOptionKeys } from "./drivers/bridge/options.ts";
 export { builtInDrivers } from "./drivers/driver.ts";
+export type { ProbePath, ProbePaths } from "./drivers/overlay/data-path/mod.ts";
 export type { DirectPathReport } from "./drivers/overlay/direct/mod.ts";
 export type * from "./drivers/overlay/encryption/model.ts";
 export { cannotEncrypt, carriesIpv6, hasMulticast, multicastChoiceOf, subnetsOf } from "./drivers/overlay/mod.ts";
 export { overlayOptionKeys, parseOverlayOptions } from "./drivers/overlay/options.ts";
-export type { EdgeNetworks } from "./edge.ts";
+export { findPlugin, Plugins, pluginDirectories } from "./drivers/plugins/mod.ts";
 export type { MissingGateway } from "./egress/task-routes.ts";
-export { addressGatewayName, egressOf } from "./egress-label.ts";
-export { type FakeNetworksOptions, noListeners, noPeers, noSwarm, openFakeNetworks } from "./fake.ts";
 export { aliasBytes } from "./firewall/client-aliases.ts";
 export { misroutedCounter } from "./firewall/data-path-guard.ts";
 export { removeForwardRules } from "./firewall/foreign-firewall.ts";
 export { restoreForwarding } from "./firewall/forwarding.ts";
 export { removeChainsForShorewall } from "./firewall/shorewall.ts";
 export { userChain } from "./firewall/user-chain.ts";
-export { addressClasses, type FlowEnd, type FlowEvent, maxAliases, probeHopLimit } from "./flows/model.ts";
-export { flowSides, flowVerdicts } from "./flows/report-rules.ts";
-export {
-  checkWeftNames,
-  type IgnoredSetting,
-  ignoredEndpointSettings,
-  whyPortsAreIgnored,
-} from "./ignored-settings/mod.ts";
 export { relaySources } from "./ingress/proxy-relay.ts";
-export type { Claim, EndpointWarnings, NetworkInspector } from "./inspector.ts";
-export { assignPools } from "./ipam/addresses.ts";
-export {
-  findGatewayOverlaps,
-  type GatewayOverlap,
-  gatewayUsers,
-  globalDefaultPools,
-  ipam,
-  poolUsage,
-} from "./ipam/mod.ts";
+export type { ContainerNetworks } from "./interfaces/containers.ts";
+export type { EdgeNetworks } from "./interfaces/edge.ts";
+export type { Claim, EndpointWarnings, NetworkInspector } from "./interfaces/inspector.ts";
+export type { ClosedHostPort, NetworkMember, Networks } from "./interfaces/networks.ts";
+export type { NodeNetworks } from "./interfaces/node.ts";
+export { checkConfiningLabels } from "./labels/confining.ts";
+export { addressGatewayName, egressOf } from "./labels/egress.ts";
+export { namedPorts } from "./labels/service-port.ts";
 export {
   affinityLabelOf,
   alwaysResolves,
@@ -60,34 +55,39 @@ export {
   labelsForAllNodes,
   readTaskSettings,
   readWholeServiceSettings,
-} from "./label-settings.ts";
-export { predefinedNames } from "./local/check-spec.ts";
-export { wantsManagedAddresses } from "./managed-addresses.ts";
-export type * from "./model.ts";
-export { bareSandbox, isShortIdPrefix, meshPortsOf, plainEndpoint, unlessIdPrefixMatch } from "./model.ts";
-export type { ClosedHostPort, NetworkMember, Networks } from "./networks.ts";
-export type { NodeNetworks } from "./node.ts";
-export { type NetworkModule, openNetworks } from "./open.ts";
-export type { NetworksOptions } from "./options.ts";
-export { type Identity, type Owner, type Workload, workloadSchema } from "./owner.ts";
-export { findPlugin, Plugins, pluginDirectories } from "./plugins/mod.ts";
+} from "./labels/settings.ts";
+export { usualBalancing } from "./model/balancing.ts";
+export { defaultNetworksConfig, type NetworksConfig } from "./model/config.ts";
+export { type DataPath, dataPathLinks } from "./model/data-path-address.ts";
+export type * from "./model/model.ts";
+export { bareSandbox, isShortIdPrefix, meshPortsOf, plainEndpoint, unlessIdPrefixMatch } from "./model/model.ts";
+export { type Identity, type Owner, type Workload, workloadSchema } from "./model/owner.ts";
+export { cidrSchema, endpointRequestSchema, networkSchema } from "./model/record-schemas.ts";
+export { connectsHosts, ingressSandboxId } from "./model/scope.ts";
+export type { ServiceSettings, SettingsUpdate } from "./model/service-settings.ts";
+export type * from "./model/swarm.ts";
+export { effectsOf, receiversOf, takesConnections } from "./model/task-traffic.ts";
+export { networkCodec } from "./networks/catalogue/records.ts";
+export { assignPools } from "./networks/ipam/addresses.ts";
+export { wantsManagedAddresses } from "./networks/ipam/managed-addresses.ts";
+export {
+  findGatewayOverlaps,
+  type GatewayOverlap,
+  gatewayUsers,
+  globalDefaultPools,
+  ipam,
+  poolUsage,
+} from "./networks/ipam/mod.ts";
+export { predefinedNames } from "./networks/local/check-spec.ts";
+export { addressClasses, type FlowEnd, type FlowEvent, maxAliases, probeHopLimit } from "./policy/flows/model.ts";
+export { flowSides, flowVerdicts } from "./policy/flows/report-rules.ts";
 export * from "./policy/mod.ts";
-export { bypassingPorts, testBeforeObeying } from "./reach/before-obeying.ts";
-export type { FirewallReport, PortReport } from "./reach/explain.ts";
-export { type PlannedPort, plannedPortAt } from "./reach/probe.ts";
-export type { Reach } from "./reach/reach.ts";
-export type { NetworkReader } from "./readings/mod.ts";
-export { cidrSchema, endpointRequestSchema, networkSchema } from "./record-schemas.ts";
 export { EndpointSettingsError } from "./sandbox/check-endpoint.ts";
 export type { SubnetOverlap } from "./sandbox/check-subnets.ts";
 export { hostNamespacePath } from "./sandbox/sandboxes.ts";
-export { connectsHosts, ingressSandboxId } from "./scope.ts";
-export { namedPorts } from "./service-port.ts";
-export type { ServiceSettings, SettingsUpdate } from "./service-settings.ts";
 export type { FollowedServices, ServiceFollower } from "./services/followers.ts";
 export { replacementHoldMs } from "./services/held-services.ts";
 export type { ServiceState } from "./services/service-table.ts";
-export { strayCounter } from "./shared/data-path-link.ts";
-export type * from "./swarm.ts";
-export type { TableUsage } from "./table-usage.ts";
-export { effectsOf, receiversOf, takesConnections } from "./task-traffic.ts";
+export { type FakeNetworksOptions, noListeners, noPeers, noSwarm, openFakeNetworks } from "./testing/fake.ts";
+export { type NetworkModule, openNetworks } from "./wiring/open.ts";
+export type { NetworksOptions } from "./wiring/options.ts";

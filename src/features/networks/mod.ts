@@ -1,5 +1,5 @@
 /**
- * `weft network ls` and `inspect`: what the hosts' kernels have for a network. `network/readings/` reads it on each host.
+ * `weft network ls` and `inspect`: what the hosts' kernels have for a network. `network/diagnostics/readings/` reads it on each host.
  * This module joins the readings, and finds the hosts that differ. `weft network update` is here too, with its progress.
  */
 export type { NetworkView } from "./reports/mod.ts";

@@ -1,9 +1,9 @@
 import type { IpAddress, IpFamily } from "../../../lib/base/ip.ts";
 import type { Query, ServiceTarget } from "../../../lib/wire/dns/mod.ts";
 import type { Netns } from "../../kernel/mod.ts";
-import type { ServicePort } from "../model.ts";
-import type { Identity } from "../owner.ts";
-import type { TrafficState } from "../task-traffic.ts";
+import type { ServicePort } from "../model/model.ts";
+import type { Identity } from "../model/owner.ts";
+import type { TrafficState } from "../model/task-traffic.ts";
 
 /**
  * The first search domain of containers that try their search domains first. Our names are found in it, before a

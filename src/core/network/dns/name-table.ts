@@ -2,7 +2,7 @@ import { Hub } from "../../../lib/base/async.ts";
 import { Condition } from "../../../lib/base/condition.ts";
 import type { IpAddress, IpFamily } from "../../../lib/base/ip.ts";
 import type { ServiceTarget } from "../../../lib/wire/dns/mod.ts";
-import type { ServicePort } from "../model.ts";
+import type { ServicePort } from "../model/model.ts";
 import type { NameRecord, NameTable, NameView } from "./dns.ts";
 import { canonicalNameOf, hostNameOf, NetworkNames } from "./network-names.ts";
 

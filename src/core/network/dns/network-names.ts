@@ -1,6 +1,6 @@
 import { leaveGroup } from "../../../lib/base/groups.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
-import { effectsOf, type Use } from "../task-traffic.ts";
+import { effectsOf, type Use } from "../model/task-traffic.ts";
 import type { DeclaredService, NameRecord, StackMember } from "./dns.ts";
 
 /** The way in which an endpoint or a declared service has a name. */

@@ -1,5 +1,5 @@
 import type { IpFamily } from "../../../lib/base/ip.ts";
-import type { Endpoint, ExposedPort, Network, NetworkSpec, PortPublish } from "../model.ts";
+import type { Endpoint, ExposedPort, Network, NetworkSpec, PortPublish } from "../model/model.ts";
 
 /** The drivers that are always here, without a plugin. */
 export const builtInDrivers: readonly string[] = ["bridge", "host", "ipvlan", "macvlan", "null", "overlay"];

@@ -1,5 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import type { EndpointRequest } from "../model.ts";
+import type { EndpointRequest } from "../model/model.ts";
 
 export const endpointOptionKeys = {
   sysctls: "com.docker.network.endpoint.sysctls",

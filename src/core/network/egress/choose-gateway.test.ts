@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseIp } from "../../../lib/base/ip.ts";
-import { usualBalancing } from "../balancing.ts";
-import type { RemoteName } from "../swarm.ts";
+import { usualBalancing } from "../model/balancing.ts";
+import type { RemoteName } from "../model/swarm.ts";
 import { chooseGateway } from "./choose-gateway.ts";
 
 function record(host: number, more: Partial<RemoteName>): RemoteName {

@@ -1,6 +1,6 @@
 import { type IpAddress, tryParseIp } from "../../../lib/base/ip.ts";
-import { addressGatewayPrefix } from "../egress-label.ts";
-import type { RemoteName } from "../swarm.ts";
+import { addressGatewayPrefix } from "../labels/egress.ts";
+import type { RemoteName } from "../model/swarm.ts";
 
 export function passiveGatewayName(address: IpAddress): string {
   return `egress-standby:${address}`;

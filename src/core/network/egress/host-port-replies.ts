@@ -10,7 +10,7 @@ import {
   nftTables,
   routingTables,
 } from "../../kernel/mod.ts";
-import type { Endpoint } from "../model.ts";
+import type { Endpoint } from "../model/model.ts";
 
 const { id: table, firstRule } = routingTables.egressReplies;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseCidr } from "../../../lib/base/ip.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { confinement, storedElements } from "./host-table.ts";
 
 test("after a start, a stored task with weft.egress is confined for IPv4 and IPv6", () => {

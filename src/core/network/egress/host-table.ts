@@ -1,8 +1,8 @@
 import { KeyedMutex } from "../../../lib/base/async.ts";
 import { familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import { baseChain, type Kernel, type KernelObject, type NftTable, nftLines, nftTables } from "../../kernel/mod.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
 import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { addressInGatewayName } from "./choose-gateway.ts";
 
 /**

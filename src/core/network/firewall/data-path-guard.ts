@@ -4,7 +4,7 @@
  */
 import { familyOf, formatCidr } from "../../../lib/base/ip.ts";
 import { baseChain, type LinkInfo, type NftTable, nftTables, type RouteInfo } from "../../kernel/mod.ts";
-import type { DataPath } from "../data-path-address.ts";
+import type { DataPath } from "../model/data-path-address.ts";
 import { quoted } from "./host-table.ts";
 import { nftKeywords } from "./nft-keywords.ts";
 

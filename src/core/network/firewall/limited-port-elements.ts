@@ -1,6 +1,6 @@
 import { familyOf, type HostPort } from "../../../lib/base/ip.ts";
 import type { KernelObject } from "../../kernel/mod.ts";
-import type { PortBinding } from "../model.ts";
+import type { PortBinding } from "../model/model.ts";
 import { hostElement, joined } from "./host-table.ts";
 
 interface Destination {

@@ -13,7 +13,7 @@ import {
   nftTables,
   type TableLayout,
 } from "../../kernel/mod.ts";
-import type { Endpoint } from "../model.ts";
+import type { Endpoint } from "../model/model.ts";
 import { joined, quoted } from "./host-table.ts";
 
 /** The mode decides which frames the guard lets through a port. */

@@ -3,8 +3,8 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { truth } from "../../../lib/base/labels/grammars.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { type Kernel, type Netns, nsKey } from "../../kernel/mod.ts";
-import type { Endpoint, NetworkSpec } from "../model.ts";
-import { ingressSandboxId } from "../scope.ts";
+import type { Endpoint, NetworkSpec } from "../model/model.ts";
+import { ingressSandboxId } from "../model/scope.ts";
 import { guardTable, type PortMode, portElements } from "./source-guard-table.ts";
 
 export const sourceGuardKey = "weft.source-guard";

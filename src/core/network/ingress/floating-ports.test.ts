@@ -5,7 +5,7 @@ import { systemClock } from "../../../lib/base/clock.ts";
 import { anyAddress, parseIp } from "../../../lib/base/ip.ts";
 import { silentLog } from "../../../lib/base/log.ts";
 import { nftTables, openFakeKernel } from "../../kernel/mod.ts";
-import { portsPerBlock } from "../port-blocks.ts";
+import { portsPerBlock } from "../model/port-blocks.ts";
 import type { HostPortNumber } from "../portmapping/reservations.ts";
 import { FloatingPorts } from "./floating-ports.ts";
 

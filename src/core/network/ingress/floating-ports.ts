@@ -16,10 +16,10 @@ import {
 } from "../../kernel/mod.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
-import { blockOf, firstInBlock, portsPerBlock } from "../port-blocks.ts";
+import { blockOf, firstInBlock, portsPerBlock } from "../model/port-blocks.ts";
+import type { ServiceSettings } from "../model/service-settings.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
 import type { HostPortNumber } from "../portmapping/reservations.ts";
-import type { ServiceSettings } from "../service-settings.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
 
 interface FloatingPortsDeps {

@@ -11,7 +11,7 @@ import {
 } from "../../../lib/base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
 import { carriesIpv6 } from "../drivers/overlay/mod.ts";
-import { type EndpointRequest, meshPortsOf, type Network } from "../model.ts";
+import { type EndpointRequest, meshPortsOf, type Network } from "../model/model.ts";
 import type { Backend } from "../services/service-table.ts";
 
 /** The unique local prefix (RFC 4193) of all these addresses. */

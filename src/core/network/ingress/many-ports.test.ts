@@ -3,8 +3,8 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { parseCidr } from "../../../lib/base/ip.ts";
 import { type ConntrackMatch, type Netns, openFakeKernel } from "../../kernel/mod.ts";
-import type { ServicePort } from "../model.ts";
-import { portsPerBlock } from "../port-blocks.ts";
+import type { ServicePort } from "../model/model.ts";
+import { portsPerBlock } from "../model/port-blocks.ts";
 import type { ReserveRequest } from "../portmapping/host-ports.ts";
 import { host, inside, open, record, sandbox, type World } from "./testing.ts";
 

@@ -1,4 +1,4 @@
-import type { ServicePort } from "../model.ts";
+import type { ServicePort } from "../model/model.ts";
 
 /** The key of a published port, on the host and in the sandbox. */
 export type MeshPort = Pick<ServicePort, "protocol" | "publishedPort">;

@@ -1,10 +1,10 @@
 import { type Cidr, contains } from "../../../lib/base/ip.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
 import { subnetRoutes } from "../drivers/overlay/mod.ts";
 import { parseOverlayOptions } from "../drivers/overlay/options.ts";
-import type { Endpoint, Network } from "../model.ts";
-import { connectsHosts, ingressSandboxId } from "../scope.ts";
+import type { Endpoint, Network } from "../model/model.ts";
+import { connectsHosts, ingressSandboxId } from "../model/scope.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { ipv6Uplink } from "./ipv6-uplink.ts";
 import { type MeshDeps, RoutingMesh } from "./mesh.ts";
 import type { MeshSandbox } from "./mesh-sandbox.ts";

@@ -4,7 +4,7 @@ import { type IpFamily, isLinkLocal, isLoopback } from "../../../lib/base/ip.ts"
 import type { Log } from "../../../lib/base/log.ts";
 import type { Pacer } from "../../../lib/base/pacer.ts";
 import { inGroups, type Kernel, type KernelObject, type Part, partOf } from "../../kernel/mod.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
 import type { RelayHooks } from "../portmapping/port-servers.ts";
 import type { ServiceState } from "../services/service-table.ts";

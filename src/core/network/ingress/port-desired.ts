@@ -4,10 +4,10 @@ import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts
 import { type KernelObject, withRoundRobin } from "../../kernel/mod.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
 import { limitedPortElements } from "../firewall/limited-port-elements.ts";
-import type { PortBinding } from "../model.ts";
+import type { PortBinding } from "../model/model.ts";
+import { takesConnections } from "../model/task-traffic.ts";
 import { assignBuckets, assignByHash } from "../services/buckets.ts";
 import { type Backend, nearestOf, type ServiceState } from "../services/service-table.ts";
-import { takesConnections } from "../task-traffic.ts";
 import { addressIn, meshNeighbour, takesIpv6 } from "./ipv6.ts";
 import { type MeshPort, portKey } from "./mesh-port.ts";
 import { type MeshSandbox, overIpv6 } from "./mesh-sandbox.ts";

@@ -1,7 +1,7 @@
 // Finds a port in the records of a service's tasks. Each record lists all ports, and the lists only differ during an
 // update. So equal lists are searched as one, and a port costs the same with one task and with a thousand. Pure.
 import { hash } from "node:crypto";
-import type { ServicePort } from "../model.ts";
+import type { ServicePort } from "../model/model.ts";
 import type { Backend, ServiceState } from "../services/service-table.ts";
 import { portKey } from "./mesh-port.ts";
 

@@ -1,6 +1,6 @@
-import { blockOf } from "../port-blocks.ts";
+import { blockOf } from "../model/port-blocks.ts";
+import { takesConnections } from "../model/task-traffic.ts";
 import type { ServiceState } from "../services/service-table.ts";
-import { takesConnections } from "../task-traffic.ts";
 import type { MeshPort } from "./mesh-port.ts";
 import { type PortList, portListsOf } from "./port-lists.ts";
 

@@ -1,7 +1,7 @@
 // Reserves a port of the mesh on the host, in the families and at the addresses that it needs now.
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type Cidr, familyOf, type IpFamily } from "../../../lib/base/ip.ts";
-import type { PortBinding } from "../model.ts";
+import type { PortBinding } from "../model/model.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
 import { Ipv6Error } from "./entry.ts";
 import { type MeshPort, portKey } from "./mesh-port.ts";

@@ -15,8 +15,8 @@ import {
   parseIp,
 } from "../../../lib/base/ip.ts";
 import { type Kernel, sourceRanges } from "../../kernel/mod.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
 import { poolsWithEgress } from "../drivers/bridge/egress-addresses.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import type { ServiceState } from "../services/service-table.ts";
 
 /** Reserved addresses (RFC 1112 s4). The mesh forwards nothing from them. */

@@ -1,7 +1,7 @@
 // A port that the mesh has published on this node, and what follows from a change of it.
 import { isDeepStrictEqual } from "node:util";
 import type { Cidr, IpAddress } from "../../../lib/base/ip.ts";
-import type { PortBinding } from "../model.ts";
+import type { PortBinding } from "../model/model.ts";
 import type { ServiceState } from "../services/service-table.ts";
 import type { MeshFlows } from "./flows.ts";
 import type { MeshPort } from "./mesh-port.ts";

@@ -14,7 +14,7 @@ import {
 } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
-import { type Endpoint, meshPortsOf, type ServicePort } from "../model.ts";
+import { type Endpoint, meshPortsOf, type ServicePort } from "../model/model.ts";
 import { meshIpv6, meshNeighbour, returnIpv6 } from "./ipv6.ts";
 import { portKey } from "./mesh-port.ts";
 import { meshElements, meshTableName } from "./sandbox-table.ts";

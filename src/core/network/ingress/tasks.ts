@@ -4,8 +4,8 @@ import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import type { Kernel } from "../../kernel/mod.ts";
-import type { Endpoint } from "../model.ts";
-import type { PeerTable } from "../swarm.ts";
+import type { Endpoint } from "../model/model.ts";
+import type { PeerTable } from "../model/swarm.ts";
 import { entryObjects, type MeshTask, meshTaskOf } from "./task-desired.ts";
 import { TaskTables } from "./task-tables.ts";
 

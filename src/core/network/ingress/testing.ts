@@ -4,11 +4,11 @@ import { silentLog } from "../../../lib/base/log.ts";
 import { manualTimers } from "../../../lib/base/testing-clock.ts";
 import { type FakeKernel, type Kernel, openFakeKernel } from "../../kernel/mod.ts";
 import { hostTable } from "../firewall/host-table.ts";
-import { InheritedState } from "../inherited-state.ts";
-import type { ServicePort } from "../model.ts";
+import { InheritedState } from "../model/inherited-state.ts";
+import type { ServicePort } from "../model/model.ts";
+import type { PeerTable, RemoteName } from "../model/swarm.ts";
 import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import { ServiceTable } from "../services/service-table.ts";
-import type { PeerTable, RemoteName } from "../swarm.ts";
 import { RoutingMesh } from "./mesh.ts";
 import type { MeshSandbox } from "./mesh-sandbox.ts";
 

@@ -1,5 +1,5 @@
 import { type Cidr, contains, type IpAddress, parseCidr } from "../../../lib/base/ip.ts";
-import type { AddressClass } from "../flows/model.ts";
+import type { AddressClass } from "./flows/model.ts";
 
 export type { AddressClass };
 

@@ -3,7 +3,7 @@ import { familyOf, type MacAddress } from "../../../lib/base/ip.ts";
 import { baseChain, chain, type Netns, type NftElement, type NftTable, nftLines, nftTables } from "../../kernel/mod.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
 import { portChecks, portElements } from "../firewall/source-guard-table.ts";
-import type { Endpoint } from "../model.ts";
+import type { Endpoint } from "../model/model.ts";
 import { policyTableName } from "./filter-table.ts";
 import { addressesOf } from "./members.ts";
 

@@ -1,6 +1,6 @@
 import { formatCidr, type IpAddress } from "../../../lib/base/ip.ts";
-import type { Network } from "../model.ts";
-import { connectsHosts, ingressSandboxId } from "../scope.ts";
+import type { Network } from "../model/model.ts";
+import { connectsHosts, ingressSandboxId } from "../model/scope.ts";
 import type { Member, Members } from "./members.ts";
 
 /** The meaning of the source addresses that an HTTP proxy sees. */

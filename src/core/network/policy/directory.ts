@@ -1,12 +1,12 @@
 import { contains } from "../../../lib/base/ip.ts";
 import { poolsWithEgress } from "../drivers/bridge/egress-addresses.ts";
-import { type FlowDirectory, type FlowWorkload, formerMemberMs } from "../flows/model.ts";
-import type { Network } from "../model.ts";
-import type { Identity } from "../owner.ts";
-import { blockOf } from "../port-blocks.ts";
+import { acceptedPolicy } from "../labels/policy.ts";
+import type { Network } from "../model/model.ts";
+import type { Identity } from "../model/owner.ts";
+import { blockOf } from "../model/port-blocks.ts";
 import { classOf } from "./address-classes.ts";
+import { type FlowDirectory, type FlowWorkload, formerMemberMs } from "./flows/model.ts";
 import type { FormerMembers } from "./former-members.ts";
-import { acceptedPolicy } from "./labels.ts";
 import type { LearntNames } from "./learnt-names.ts";
 import { type LocalMember, type Member, ownerOf } from "./members.ts";
 import type { NamespaceState } from "./namespace-planner.ts";

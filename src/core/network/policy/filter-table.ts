@@ -28,9 +28,9 @@ import {
 } from "../../kernel/mod.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import { exitLink, isAdmitted } from "../firewall/obey-input.ts";
-import { firstEphemeralPort } from "../flows/open-connections.ts";
-import { flowReportRules, silentReportRules } from "../flows/report-rules.ts";
-import { portProtocols, type Side, sides } from "./rules.ts";
+import { portProtocols, type Side, sides } from "../labels/policy-rules.ts";
+import { firstEphemeralPort } from "./flows/open-connections.ts";
+import { flowReportRules, silentReportRules } from "./flows/report-rules.ts";
 import { verdictCache } from "./verdict-cache.ts";
 
 export const policyTableName = nftTables.policy.name;

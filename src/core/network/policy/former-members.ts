@@ -1,7 +1,7 @@
 import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
-import { type FlowWorkload, formerMemberMs } from "../flows/model.ts";
-import type { Identity } from "../owner.ts";
+import type { Identity } from "../model/owner.ts";
+import { type FlowWorkload, formerMemberMs } from "./flows/model.ts";
 
 export interface FormerMember {
   readonly networkId: string;

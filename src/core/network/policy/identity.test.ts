@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Identity, Workload } from "../owner.ts";
+import { closedLabels } from "../labels/policy.ts";
+import { parseRule } from "../labels/policy-rules.ts";
+import type { Identity, Workload } from "../model/owner.ts";
 import {
   announcedOwner,
   confirmedByName,
@@ -13,8 +15,6 @@ import {
   serviceWorkload,
   serviceWorkloadSchema,
 } from "./identity.ts";
-import { closedLabels } from "./labels.ts";
-import { parseRule } from "./rules.ts";
 import { audit, db, from } from "./testing.ts";
 
 const inShop = { "com.docker.stack.namespace": "shop" };

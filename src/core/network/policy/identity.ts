@@ -1,9 +1,9 @@
 import { hash } from "node:crypto";
 import * as z from "zod";
-import { type Identity, type Owner, type Workload, workloadSchema } from "../owner.ts";
-import type { ServicePort } from "../service-port.ts";
-import { closedLabels, isEnforcedOn, type Labels, policyLabelsIn } from "./labels.ts";
-import { isPlainName, type RulePeer } from "./rules.ts";
+import { closedLabels, isEnforcedOn, type Labels, policyLabelsIn } from "../labels/policy.ts";
+import { isPlainName, type RulePeer } from "../labels/policy-rules.ts";
+import type { ServicePort } from "../labels/service-port.ts";
+import { type Identity, type Owner, type Workload, workloadSchema } from "../model/owner.ts";
 
 /** A service as every node knows it. */
 export interface ServiceWorkload extends Workload {

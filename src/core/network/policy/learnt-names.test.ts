@@ -4,8 +4,8 @@ import { systemClock } from "../../../lib/base/clock.ts";
 import { nthAddress, parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import { silentLog } from "../../../lib/base/log.ts";
 import { aesSeal, MemoryStore } from "../../../lib/store/mod.ts";
+import { parseRules } from "../labels/policy-rules.ts";
 import { freedPairs, LearntNames, maxLearntPairs } from "./learnt-names.ts";
-import { parseRules } from "./rules.ts";
 
 const database = parseIp("192.0.2.1");
 const dependencies = () => ({

@@ -2,13 +2,13 @@ import { isDeepStrictEqual } from "node:util";
 import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
-import type { Endpoint, Network } from "../model.ts";
-import type { Owner, Workload } from "../owner.ts";
-import type { OverlayPeer } from "../swarm.ts";
+import { closedLabels, hasPolicy, isEnforcedOn } from "../labels/policy.ts";
+import type { Side } from "../labels/policy-rules.ts";
+import type { Endpoint, Network } from "../model/model.ts";
+import type { Owner, Workload } from "../model/owner.ts";
+import type { OverlayPeer } from "../model/swarm.ts";
 import { identityKeys, type ServiceWorkload, serviceIdentity } from "./identity.ts";
-import { closedLabels, hasPolicy, isEnforcedOn } from "./labels.ts";
 import { needsPolicy } from "./placement.ts";
-import type { Side } from "./rules.ts";
 import { type EffectivePolicy, effectivePolicy, type PolicyNetwork } from "./verdict.ts";
 
 /** The networks and endpoints that this host has stored. */

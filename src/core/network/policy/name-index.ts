@@ -1,4 +1,4 @@
-import type { RulePeer } from "./rules.ts";
+import type { RulePeer } from "../labels/policy-rules.ts";
 
 /** Indexes rules by their DNS names. The result finds those that cover a name in lower case, the narrowest first. */
 export function indexByName<T extends { readonly peer: RulePeer }>(

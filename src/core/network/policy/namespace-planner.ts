@@ -3,18 +3,18 @@ import type { HeaderWrites, KernelObject, Netns, NftElement, NftTable } from "..
 import { vethName } from "../drivers/bridge/desired.ts";
 import { poolsWithEgress } from "../drivers/bridge/egress-addresses.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
-import type { OpenConnection } from "../flows/open-connections.ts";
-import type { Network } from "../model.ts";
-import type { Workload } from "../owner.ts";
-import { ingressSandboxId } from "../scope.ts";
+import { acceptedPolicy } from "../labels/policy.ts";
+import { type PortProtocol, sides } from "../labels/policy-rules.ts";
+import type { Network } from "../model/model.ts";
+import type { Workload } from "../model/owner.ts";
+import { ingressSandboxId } from "../model/scope.ts";
 import { bridgeElements, bridgeTable, ingressElements, ingressTable } from "./bridge-table.ts";
 import { filterTable } from "./filter-table.ts";
+import type { OpenConnection } from "./flows/open-connections.ts";
 import { identityKeys } from "./identity.ts";
-import { acceptedPolicy } from "./labels.ts";
 import { isImplicit, isLimited, type LocalMember, type Members, ownerOf } from "./members.ts";
 import { multicastElements, multicastTable } from "./multicast.ts";
 import { filterElement } from "./port-lists.ts";
-import { type PortProtocol, sides } from "./rules.ts";
 import { type RuleContext, Subject, type SubjectRules } from "./subject.ts";
 import { covers, type EffectivePolicy, type RuleList } from "./verdict.ts";
 

@@ -1,6 +1,13 @@
 import { EngineError } from "../../../lib/base/errors.ts";
-import type { Network } from "../model.ts";
-import { acceptedPolicy, canEnforceOn, checkPolicySize, hasPolicy, type Labels, policyLabels } from "./labels.ts";
+import {
+  acceptedPolicy,
+  canEnforceOn,
+  checkPolicySize,
+  hasPolicy,
+  type Labels,
+  policyLabels,
+} from "../labels/policy.ts";
+import type { Network } from "../model/model.ts";
 
 /** The facts that decide whether rules can be enforced for a container or for a service's tasks. */
 export interface Placement {

@@ -1,7 +1,7 @@
 import type { NftElement } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
+import { type PortProtocol, type Ports, portProtocols } from "../labels/policy-rules.ts";
 import { policyTableName } from "./filter-table.ts";
-import { type PortProtocol, type Ports, portProtocols } from "./rules.ts";
 
 /** An element of the filter table. */
 export function filterElement(set: string, key: string | number, value?: number): NftElement {

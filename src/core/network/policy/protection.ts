@@ -1,8 +1,8 @@
 // How far rules protect a workload, and whether a change takes protection away. Pure.
 import { getOwn } from "../../../lib/base/records.ts";
+import { hasPolicy, isPolicyLabel, type Labels, policyLabels, policyLabelsIn } from "../labels/policy.ts";
+import { formatRule, type RulePeer, type Side, sides } from "../labels/policy-rules.ts";
 import type { Participant } from "./host-policy.ts";
-import { hasPolicy, isPolicyLabel, type Labels, policyLabels, policyLabelsIn } from "./labels.ts";
-import { formatRule, type RulePeer, type Side, sides } from "./rules.ts";
 import { effectivePolicy, type PolicyNetwork } from "./verdict.ts";
 
 export type Protection = "open" | "audited" | "enforced";

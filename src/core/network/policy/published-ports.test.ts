@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NftElement } from "../../kernel/mod.ts";
-import type { ServicePort } from "../model.ts";
-import { portsPerBlock } from "../port-blocks.ts";
+import type { ServicePort } from "../model/model.ts";
+import { portsPerBlock } from "../model/port-blocks.ts";
 import { serviceWorkload } from "./identity.ts";
 import { Members } from "./members.ts";
 import { NamespacePlanner } from "./namespace-planner.ts";

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { anyAddress } from "../../../lib/base/ip.ts";
-import type { PortBinding, ServicePort } from "../model.ts";
-import type { Workload } from "../owner.ts";
-import { blockOf } from "../port-blocks.ts";
+import type { PortBinding, ServicePort } from "../model/model.ts";
+import type { Workload } from "../model/owner.ts";
+import { blockOf } from "../model/port-blocks.ts";
 import { type Members, ownerOf } from "./members.ts";
 import type { PlannedNetwork, PortWithPolicy, PublishedBlocks } from "./namespace-planner.ts";
 import { type EffectivePolicy, effectivePolicy } from "./verdict.ts";

@@ -1,13 +1,13 @@
 import { bitsOf, type Cidr, contains, familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import type { NftElement } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
+import type { Mode } from "../labels/policy.ts";
+import { formatRule, type Ports, type RulePeer } from "../labels/policy-rules.ts";
 import { type AddressClass, classOf, privateRanges, specialRanges } from "./address-classes.ts";
 import { splitAddresses } from "./address-ranges.ts";
 import { type KeyExists, peerKeys } from "./identity.ts";
-import type { Mode } from "./labels.ts";
 import { indexByName } from "./name-index.ts";
 import { filterElement, portListElements } from "./port-lists.ts";
-import { formatRule, type Ports, type RulePeer } from "./rules.ts";
 import { opensAddress, type RuleList } from "./verdict.ts";
 
 /** The rules of one side of a workload, on one network or for one published port. */

@@ -1,6 +1,6 @@
+import type { Labels } from "../labels/policy.ts";
 import type { Participant } from "./host-policy.ts";
 import { serviceWorkload } from "./identity.ts";
-import type { Labels } from "./labels.ts";
 
 export const from = (text: string) => ({ "weft.allow.from": text });
 export const to = (text: string) => ({ "weft.allow.to": text });

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseIp } from "../../../lib/base/ip.ts";
-import type { Workload } from "../owner.ts";
+import type { Labels } from "../labels/policy.ts";
+import { formatRule, parseRule, type Side } from "../labels/policy-rules.ts";
+import type { Workload } from "../model/owner.ts";
 import { classOf } from "./address-classes.ts";
 import { containerWorkload, identityKeys, serviceWorkload } from "./identity.ts";
-import type { Labels } from "./labels.ts";
-import { formatRule, parseRule, type Side } from "./rules.ts";
 import { audit, clients, db, from, to } from "./testing.ts";
 import {
   covers,

@@ -1,10 +1,7 @@
 // The meaning of rules. `weft policy check` and `weft doctor` answer with these functions, and a property test compares the
 // kernel with them.
 import { contains, type IpAddress } from "../../../lib/base/ip.ts";
-import type { Identity, Workload } from "../owner.ts";
-import type { AddressClass } from "./address-classes.ts";
-import { identityKeys, type KeyExists, peerFor, peerKeys, stackOf } from "./identity.ts";
-import { acceptedPolicy, hasPolicy, type Labels, type Mode } from "./labels.ts";
+import { acceptedPolicy, hasPolicy, type Labels, type Mode } from "../labels/policy.ts";
 import {
   type PortProtocol,
   type Ports,
@@ -13,7 +10,10 @@ import {
   type Rule,
   type RulePeer,
   type Side,
-} from "./rules.ts";
+} from "../labels/policy-rules.ts";
+import type { Identity, Workload } from "../model/owner.ts";
+import type { AddressClass } from "./address-classes.ts";
+import { identityKeys, type KeyExists, peerFor, peerKeys, stackOf } from "./identity.ts";
 
 export interface PolicyNetwork {
   readonly name: string;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import { silentLog } from "../../../lib/base/log.ts";
 import type { ConntrackMatch } from "../../kernel/mod.ts";
-import { testEndpoint, testNetwork } from "../testing.ts";
+import { testEndpoint, testNetwork } from "../testing/records.ts";
 import { flushChangedFlows } from "./flush-flows.ts";
 
 const replySources = ["172.18.0.2", "172.19.0.2", "fd00::2", "fd01::2"].map((text) => parseIp(text));

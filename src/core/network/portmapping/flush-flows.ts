@@ -2,7 +2,7 @@ import { messageOf } from "../../../lib/base/errors.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { ConntrackMatch, Kernel } from "../../kernel/mod.ts";
-import type { Endpoint } from "../model.ts";
+import type { Endpoint } from "../model/model.ts";
 
 interface FlowsDeps {
   readonly kernel: Pick<Kernel, "links" | "flushConntrack">;

@@ -14,7 +14,7 @@ import type { Log } from "../../../lib/base/log.ts";
 import { forEachInTurns } from "../../../lib/base/pacer.ts";
 import { rateLimitedWarn } from "../../../lib/base/rate-limited-warn.ts";
 import { isBusy, isNotFound, type Kernel, KernelError } from "../../kernel/mod.ts";
-import type { PortBinding, PortPublish } from "../model.ts";
+import type { PortBinding, PortPublish } from "../model/model.ts";
 import { BindableAddresses } from "./bindable-addresses.ts";
 import { HostPrograms, type HostProgramsDeps, type OnWaiting, type WantedPort } from "./host-programs.ts";
 import {

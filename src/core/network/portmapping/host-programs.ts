@@ -26,7 +26,7 @@ import {
   parseIp,
 } from "../../../lib/base/ip.ts";
 import { StoredTable, type StoredTableDeps } from "../../../lib/store/mod.ts";
-import type { PortBinding } from "../model.ts";
+import type { PortBinding } from "../model/model.ts";
 import type { HostListeners } from "./host-listeners.ts";
 import { defaultSshPort } from "./sshd-config.ts";
 

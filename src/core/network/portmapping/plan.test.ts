@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseIp } from "../../../lib/base/ip.ts";
-import type { PortPublish } from "../model.ts";
+import type { PortPublish } from "../model/model.ts";
 import {
   byContainerPort,
   conflicts,

@@ -1,5 +1,5 @@
 import { anyAddress, familyOf, type IpAddress, isLoopback, isUnspecified } from "../../../lib/base/ip.ts";
-import type { PortBinding, PortPublish } from "../model.ts";
+import type { PortBinding, PortPublish } from "../model/model.ts";
 
 /**
  * Host addresses that one publish binds. compat: nothing said means 0.0.0.0 and [::] with the same port, the second

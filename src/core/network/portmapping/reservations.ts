@@ -3,7 +3,7 @@ import { Hub } from "../../../lib/base/async.ts";
 import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { KernelError, protocolNumbers, SocketGroup } from "../../kernel/mod.ts";
-import type { PortBinding } from "../model.ts";
+import type { PortBinding } from "../model/model.ts";
 
 export type HostPortNumber = Pick<PortBinding, "protocol" | "hostPort">;
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Clock, systemClock } from "../../../lib/base/clock.ts";
 import type { MacAddress } from "../../../lib/base/ip.ts";
-import { testEndpoint, testNetwork } from "../testing.ts";
+import { testEndpoint, testNetwork } from "../testing/records.ts";
 import { Advertiser } from "./advertiser.ts";
 
 /** A world in which waits are noted, and end when the test says so. */

@@ -4,7 +4,7 @@ import type { MacAddress } from "../../../lib/base/ip.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { Kernel } from "../../kernel/mod.ts";
 import { parentAttachmentOf } from "../drivers/parent/attachment.ts";
-import type { Endpoint, NetworkSpec } from "../model.ts";
+import type { Endpoint, NetworkSpec } from "../model/model.ts";
 import type { Attached } from "./gateway.ts";
 
 interface Limits {

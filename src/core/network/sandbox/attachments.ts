@@ -1,12 +1,12 @@
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
 import { type Cidr, familyOf } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
-import { noSuchNetwork } from "../catalogue/lookup.ts";
-import { hasNodeAddresses } from "../managed-addresses.ts";
-import { type Endpoint, type EndpointRequest, type Network, unlessIdPrefixMatch } from "../model.ts";
-import { isOfSwarm } from "../scope.ts";
-import type { Attachment, SwarmNetworks } from "../swarm.ts";
+import { type Endpoint, type EndpointRequest, type Network, unlessIdPrefixMatch } from "../model/model.ts";
+import { isOfSwarm } from "../model/scope.ts";
+import type { Attachment, SwarmNetworks } from "../model/swarm.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
+import { noSuchNetwork } from "../networks/catalogue/lookup.ts";
+import { hasNodeAddresses } from "../networks/ipam/managed-addresses.ts";
 import { checkEndpoint } from "./check-endpoint.ts";
 import type { Attached } from "./gateway.ts";
 import type { LiveSandbox } from "./live-sandbox.ts";

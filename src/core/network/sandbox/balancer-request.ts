@@ -1,6 +1,6 @@
 import type { Cidr } from "../../../lib/base/ip.ts";
-import { bareSandbox, type Network, plainEndpoint, type SandboxRequest } from "../model.ts";
-import { ingressSandboxId } from "../scope.ts";
+import { bareSandbox, type Network, plainEndpoint, type SandboxRequest } from "../model/model.ts";
+import { ingressSandboxId } from "../model/scope.ts";
 
 /** The sandbox with this node's own endpoint on a swarm network. */
 export function balancerRequest(network: Network, addresses: readonly Cidr[]): SandboxRequest {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withNetworks } from "../test-module.ts";
-import { testRequest } from "../testing.ts";
+import { withNetworks } from "../testing/module.ts";
+import { testRequest } from "../testing/records.ts";
 
 const signal = new AbortController().signal;
 

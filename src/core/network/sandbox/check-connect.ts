@@ -1,6 +1,6 @@
 // compat: the error messages in this file are Docker's, because scripts read them.
 import { EngineError } from "../../../lib/base/errors.ts";
-import type { Network } from "../model.ts";
+import type { Network } from "../model/model.ts";
 import type { Attached } from "./gateway.ts";
 import type { LiveSandbox } from "./live-sandbox.ts";
 

@@ -2,7 +2,7 @@
 import { EngineError } from "../../../lib/base/errors.ts";
 import { contains, familyOf, isLinkLocal } from "../../../lib/base/ip.ts";
 import { endpointOptionErrors } from "../drivers/endpoint-options.ts";
-import type { EndpointRequest, Network } from "../model.ts";
+import type { EndpointRequest, Network } from "../model/model.ts";
 import { hasNames } from "./names.ts";
 
 /** The addresses, aliases or options of an endpoint do not fit its network. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatCidr, parseCidr } from "../../../lib/base/ip.ts";
-import { testEndpoint, testNetwork } from "../testing.ts";
+import { testEndpoint, testNetwork } from "../testing/records.ts";
 import { findOverlapsBetween } from "./check-subnets.ts";
 import type { Attached } from "./gateway.ts";
 

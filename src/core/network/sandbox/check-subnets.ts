@@ -3,7 +3,7 @@
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type Cidr, contains, formatCidr, networkOf, overlaps } from "../../../lib/base/ip.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
-import type { IpamPool, Network } from "../model.ts";
+import type { IpamPool, Network } from "../model/model.ts";
 import type { Attached } from "./gateway.ts";
 
 export interface SubnetOverlap {

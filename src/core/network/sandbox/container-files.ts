@@ -2,8 +2,6 @@ import { hostname as systemHostname } from "node:os";
 import { familyOf, type IpAddress, isLoopback, isUnspecified } from "../../../lib/base/ip.ts";
 import { readOrUndefined } from "../../../lib/base/read-text.ts";
 import type { Kernel } from "../../kernel/mod.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
-import type { NetworksConfig } from "../config.ts";
 import type { Upstream } from "../dns/dns.ts";
 import {
   type HostResolvConf,
@@ -14,7 +12,9 @@ import {
 } from "../dns/host-resolv-conf.ts";
 import { hostUpstreams } from "../dns/host-upstreams.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
-import type { DnsOptions, SandboxRequest } from "../model.ts";
+import type { NetworksConfig } from "../model/config.ts";
+import type { DnsOptions, SandboxRequest } from "../model/model.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { ensureDirectory, resetEditTracking, writeHostsFile, writeUnlessEdited } from "./files.ts";
 import type { Attached } from "./gateway.ts";
 import { extraHostLines, hostsFile } from "./hosts-file.ts";

@@ -11,7 +11,7 @@ import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { hasMulticast, multicastRoutes } from "../drivers/overlay/mod.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
 import { liberalTracking } from "../firewall/tcp-tracking.ts";
-import type { SandboxRequest } from "../model.ts";
+import type { SandboxRequest } from "../model/model.ts";
 import { type Attached, defaultRoute, gatewayEndpoint } from "./gateway.ts";
 import { isIpv6Off } from "./ipv6-off.ts";
 import type { LiveSandbox } from "./live-sandbox.ts";

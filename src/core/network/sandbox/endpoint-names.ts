@@ -1,13 +1,13 @@
 import { withSignal } from "../../../lib/base/async.ts";
 import { shortId } from "../../../lib/base/ids.ts";
 import { type Cidr, familyOf, type IpAddress, spanOf } from "../../../lib/base/ip.ts";
-import { balancingOf, usualBalancing } from "../balancing.ts";
 import type { NameTable } from "../dns/dns.ts";
 import { ipv6For } from "../drivers/overlay/mod.ts";
-import { type Endpoint, meshPortsOf, type TaskEndpoint } from "../model.ts";
-import { connectsHosts } from "../scope.ts";
+import { balancingOf, usualBalancing } from "../model/balancing.ts";
+import { type Endpoint, meshPortsOf, type TaskEndpoint } from "../model/model.ts";
+import { connectsHosts } from "../model/scope.ts";
+import type { PeerTable, RemoteName } from "../model/swarm.ts";
 import type { Discovery } from "../services/discovery.ts";
-import type { PeerTable, RemoteName } from "../swarm.ts";
 import type { Attached } from "./gateway.ts";
 import { hasNames } from "./names.ts";
 

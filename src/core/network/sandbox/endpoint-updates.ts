@@ -1,7 +1,7 @@
 // Changes of a locked sandbox's endpoints that need no new plan: the records are stored, and their names announced.
 import { crashPoint } from "../../../lib/base/crash-point.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
-import type { Endpoint } from "../model.ts";
+import type { Endpoint } from "../model/model.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import type { EndpointApplierDeps } from "./endpoint-applier.ts";
 import type { EndpointNames } from "./endpoint-names.ts";
 import type { Attached } from "./gateway.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type IpAddress, parseCidr } from "../../../lib/base/ip.ts";
-import type { Network, NetworkSpec } from "../model.ts";
-import { testEndpoint, testNetwork } from "../testing.ts";
+import type { Network, NetworkSpec } from "../model/model.ts";
+import { testEndpoint, testNetwork } from "../testing/records.ts";
 import { type Attached, defaultRoute, gatewayEndpoint, needsGatewayBridge } from "./gateway.ts";
 
 function attached(driver: string, options: NetworkSpec["options"], change: Partial<NetworkSpec> = {}): Attached {

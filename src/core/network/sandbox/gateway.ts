@@ -1,7 +1,7 @@
 import type { IpAddress, IpFamily } from "../../../lib/base/ip.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
 import { parentAttachmentOf } from "../drivers/parent/attachment.ts";
-import type { Endpoint, Network } from "../model.ts";
+import type { Endpoint, Network } from "../model/model.ts";
 
 export interface Attached {
   readonly endpoint: Endpoint;

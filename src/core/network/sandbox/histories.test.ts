@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
 import { type Random, seededRandom } from "../../../lib/base/random.ts";
-import type { EndpointRequest, PortPublish } from "../model.ts";
-import { testRequest } from "../testing.ts";
+import type { EndpointRequest, PortPublish } from "../model/model.ts";
+import { testRequest } from "../testing/records.ts";
 import { HistoryHost, historyNetworks, withoutInterfaceNames } from "./testing-history-host.ts";
 
 const firstSeed = Number(process.env["SEED"] ?? 1);

@@ -5,8 +5,8 @@ import type { Random } from "../../../lib/base/random.ts";
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { wantedInterface } from "../drivers/endpoint-options.ts";
 import { parentAttachmentOf } from "../drivers/parent/attachment.ts";
-import type { EndpointAddresses } from "../ipam/addresses.ts";
-import type { Endpoint, EndpointRequest, Network } from "../model.ts";
+import type { Endpoint, EndpointRequest, Network } from "../model/model.ts";
+import type { EndpointAddresses } from "../networks/ipam/addresses.ts";
 
 /**
  * compat: random with the local bit on bridges (as in Docker 28), derived from the address on overlays, where peers

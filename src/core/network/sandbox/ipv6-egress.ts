@@ -7,7 +7,7 @@ import { withEgressAddress, withoutEgressAddress } from "../drivers/bridge/egres
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { minIpv6MtuBytes } from "../drivers/overlay/mod.ts";
 import { meshPrefix } from "../ingress/mod.ts";
-import type { Network } from "../model.ts";
+import type { Network } from "../model/model.ts";
 import type { Attached } from "./gateway.ts";
 import { refusesIpv6 } from "./ipv6-off.ts";
 import { isImplicitGateway, type LiveSandbox } from "./live-sandbox.ts";

@@ -1,5 +1,5 @@
 import { endpointSysctls } from "../drivers/endpoint-options.ts";
-import type { EndpointRequest, SandboxRequest } from "../model.ts";
+import type { EndpointRequest, SandboxRequest } from "../model/model.ts";
 
 /** Whether `--sysctl net.ipv6.conf.NAME.disable_ipv6=1` disables IPv6 for an interface, or for `all`. Pure. */
 export function isIpv6Off({ sysctls }: Pick<SandboxRequest, "sysctls">, name: string): boolean {

@@ -1,9 +1,9 @@
 import type { KernelObject } from "../../kernel/mod.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { DnsServer, Upstream } from "../dns/dns.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
-import type { Endpoint, EndpointRequest, SandboxRequest } from "../model.ts";
-import type { Owner } from "../owner.ts";
+import type { Endpoint, EndpointRequest, SandboxRequest } from "../model/model.ts";
+import type { Owner } from "../model/owner.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { containerWorkload } from "../policy/identity.ts";
 import { type Attached, gatewayEndpointName } from "./gateway.ts";
 

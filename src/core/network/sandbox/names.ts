@@ -1,6 +1,6 @@
 import { shortId } from "../../../lib/base/ids.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
-import type { EndpointRequest, Network, SandboxRequest } from "../model.ts";
+import type { EndpointRequest, Network, SandboxRequest } from "../model/model.ts";
 import type { Attached } from "./gateway.ts";
 
 /** Whether containers on this network find each other by name (reference: network-data-plane 7.1). */

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import { MemoryStore } from "../../../lib/store/mod.ts";
-import type { Endpoint, PortPublish } from "../model.ts";
-import { portsPerBlock } from "../port-blocks.ts";
-import { withNetworks } from "../test-module.ts";
-import { testRequest, testSpec } from "../testing.ts";
+import type { Endpoint, PortPublish } from "../model/model.ts";
+import { portsPerBlock } from "../model/port-blocks.ts";
+import { withNetworks } from "../testing/module.ts";
+import { testRequest, testSpec } from "../testing/records.ts";
 
 const signal = new AbortController().signal;
 

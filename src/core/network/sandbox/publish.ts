@@ -1,11 +1,11 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../lib/base/errors.ts";
 import { familyOf } from "../../../lib/base/ip.ts";
-import type { NetworksConfig } from "../config.ts";
 import { publishedIpv6Of } from "../drivers/bridge/egress-addresses.ts";
 import { type PortOwners, planPorts } from "../drivers/bridge/port-plan.ts";
 import type { RemotePorts } from "../drivers/driver.ts";
-import type { Endpoint, PortBinding, SandboxRequest } from "../model.ts";
+import type { NetworksConfig } from "../model/config.ts";
+import type { Endpoint, PortBinding, SandboxRequest } from "../model/model.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
 import { type Attached, gatewayEndpoint } from "./gateway.ts";
 

@@ -1,8 +1,8 @@
 // Changes a sandbox's endpoints by the leader's answer to a repeated request (shared/attachment-renewal.ts).
 import { runAll } from "../../../lib/base/errors.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
-import type { Endpoint, EndpointRequest } from "../model.ts";
-import type { Reattachment } from "../swarm.ts";
+import type { Endpoint, EndpointRequest } from "../model/model.ts";
+import type { Reattachment } from "../model/swarm.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { type Attachments, keep, type Resolved } from "./attachments.ts";
 import type { EndpointApplier } from "./endpoint-applier.ts";
 import type { SandboxEndpoints } from "./endpoints.ts";

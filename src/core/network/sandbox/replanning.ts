@@ -1,6 +1,6 @@
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
-import type { EndpointRequest } from "../model.ts";
+import type { EndpointRequest } from "../model/model.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
 import { keep, type Resolved } from "./attachments.ts";
 import type { EndpointApplier, EndpointApplierDeps } from "./endpoint-applier.ts";

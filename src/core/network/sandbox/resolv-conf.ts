@@ -1,7 +1,7 @@
 import { familyOf, type IpAddress, isLoopback } from "../../../lib/base/ip.ts";
 import { localDomain, maxUpstreams } from "../dns/dns.ts";
 import type { NameServer, ResolvConf } from "../dns/host-resolv-conf.ts";
-import type { DnsOptions } from "../model.ts";
+import type { DnsOptions } from "../model/model.ts";
 
 interface ResolvPlan {
   readonly text: string;

@@ -1,10 +1,10 @@
 import { contains, familyOf, type IpAddress, isLoopback } from "../../../lib/base/ip.ts";
 import type { Kernel } from "../../kernel/mod.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { DnsServer, DnsServerOptions, NameTable, QueryingTask, Upstream } from "../dns/dns.ts";
 import type { QueryLog } from "../dns/query-log.ts";
 import type { EgressRoutes } from "../egress/task-routes.ts";
-import type { Owner } from "../owner.ts";
+import type { Owner } from "../model/owner.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
 import type { ContainerFiles } from "./container-files.ts";

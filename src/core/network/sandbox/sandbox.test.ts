@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import { parseResolvConf } from "../dns/host-resolv-conf.ts";
-import { testEndpoint, testNetwork, testRequest } from "../testing.ts";
+import { testEndpoint, testNetwork, testRequest } from "../testing/records.ts";
 import { writeUnlessEdited } from "./files.ts";
 import { gatewayEndpoint, gatewayEndpointName, gatewayOrder } from "./gateway.ts";
 import { hostsFile } from "./hosts-file.ts";

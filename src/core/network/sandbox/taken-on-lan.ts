@@ -1,8 +1,8 @@
 import type { IpAddress } from "../../../lib/base/ip.ts";
-import type { Catalogue } from "../catalogue/catalogue.ts";
 import { parentAttachmentOf } from "../drivers/parent/attachment.ts";
 import { givenHostAddress } from "../drivers/parent/host-link.ts";
-import type { Network } from "../model.ts";
+import type { Network } from "../model/model.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 
 /**
  * Returns a check for the addresses that this host uses on the LAN of a macvlan or ipvlan network: its own, and those of

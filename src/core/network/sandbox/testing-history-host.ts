@@ -9,12 +9,12 @@ import { MemoryStore } from "../../../lib/store/mod.ts";
 import { type FakeKernel, openFakeKernel } from "../../kernel/mod.ts";
 import { openBoundSocket } from "../../kernel/sockets.ts";
 import type { DnsServer, DnsServerOptions } from "../dns/dns.ts";
-import { noSwarm, openFakeNetworks } from "../fake.ts";
-import type { Endpoint, EndpointRequest, Network, NetworkSpec, PortPublish, SandboxRequest } from "../model.ts";
-import type { NetworkModule } from "../open.ts";
-import type { SwarmNetworks } from "../swarm.ts";
-import { requests } from "../test-module.ts";
-import { testNetwork, testRequest, testSpec } from "../testing.ts";
+import type { Endpoint, EndpointRequest, Network, NetworkSpec, PortPublish, SandboxRequest } from "../model/model.ts";
+import type { SwarmNetworks } from "../model/swarm.ts";
+import { noSwarm, openFakeNetworks } from "../testing/fake.ts";
+import { requests } from "../testing/module.ts";
+import { testNetwork, testRequest, testSpec } from "../testing/records.ts";
+import type { NetworkModule } from "../wiring/open.ts";
 
 const signal = new AbortController().signal;
 const bridge = "com.docker.network.bridge";

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { leaveGroup } from "../../../lib/base/groups.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
 import type { NftElement, Translation } from "../../kernel/mod.ts";
-import { keepingFlows } from "../task-traffic.ts";
+import { keepingFlows } from "../model/task-traffic.ts";
 import { type BalancedService, balance, heldElement, permanentElement, servedVirtualIps } from "./balancer-table.ts";
 import type { ServiceState } from "./service-table.ts";
 

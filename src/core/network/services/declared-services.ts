@@ -4,8 +4,8 @@ import type { IpAddress } from "../../../lib/base/ip.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { NameTable } from "../dns/dns.ts";
 import { ipv6For } from "../drivers/overlay/mod.ts";
-import type { Network } from "../model.ts";
-import { formerVirtualIpsOn } from "../service-settings.ts";
+import type { Network } from "../model/model.ts";
+import { formerVirtualIpsOn } from "../model/service-settings.ts";
 import type { HeldServices } from "./held-services.ts";
 import type { SettingsTable } from "./settings-table.ts";
 

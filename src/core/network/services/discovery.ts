@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { NameRecord, NameTable, StackMember } from "../dns/dns.ts";
-import { withNamedPorts } from "../service-port.ts";
-import type { RemoteName } from "../swarm.ts";
-import { type TrafficState, takesConnections } from "../task-traffic.ts";
+import { withNamedPorts } from "../labels/service-port.ts";
+import type { RemoteName } from "../model/swarm.ts";
+import { type TrafficState, takesConnections } from "../model/task-traffic.ts";
 import { EndpointRecords } from "./endpoint-records.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Hub } from "../../../lib/base/async.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
-import type { PeerTable, RemoteName } from "../swarm.ts";
+import type { PeerTable, RemoteName } from "../model/swarm.ts";
 import { DrainAcks } from "./drain-acks.ts";
 import { ServiceTable } from "./service-table.ts";
 

@@ -1,7 +1,7 @@
 import { Hub } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
-import type { PeerTable } from "../swarm.ts";
-import { effectsOf } from "../task-traffic.ts";
+import type { PeerTable } from "../model/swarm.ts";
+import { effectsOf } from "../model/task-traffic.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
 interface DrainAcksDeps {

@@ -1,6 +1,6 @@
 import { Hub } from "../../../lib/base/async.ts";
 import { leaveGroup } from "../../../lib/base/groups.ts";
-import type { RemoteName } from "../swarm.ts";
+import type { RemoteName } from "../model/swarm.ts";
 
 export interface RecordChange {
   readonly networkId: string;

@@ -1,6 +1,6 @@
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { ConntrackMatch, Translation } from "../../kernel/mod.ts";
-import type { RemoteName } from "../swarm.ts";
+import type { RemoteName } from "../model/swarm.ts";
 
 /** Deletes the matching entries of one namespace's connection tracking. */
 export type Flush = (match: ConntrackMatch) => Promise<unknown>;

@@ -1,12 +1,12 @@
 import { Hub } from "../../../lib/base/async.ts";
 import type { Cidr, IpAddress } from "../../../lib/base/ip.ts";
 import { getOwn } from "../../../lib/base/records.ts";
-import { type Balancing, balancingOf, usualBalancing } from "../balancing.ts";
-import type { DataPathMonitor } from "../data-path/mod.ts";
-import type { ServicePort, TaskEndpoint } from "../model.ts";
-import { formerVirtualIpsOn, type ServiceSettings } from "../service-settings.ts";
-import type { RemoteName } from "../swarm.ts";
-import { decideTraffic, receiversOf, type TaskFacts, type TrafficState } from "../task-traffic.ts";
+import type { DataPathMonitor } from "../drivers/overlay/data-path/mod.ts";
+import { type Balancing, balancingOf, usualBalancing } from "../model/balancing.ts";
+import type { ServicePort, TaskEndpoint } from "../model/model.ts";
+import { formerVirtualIpsOn, type ServiceSettings } from "../model/service-settings.ts";
+import type { RemoteName } from "../model/swarm.ts";
+import { decideTraffic, receiversOf, type TaskFacts, type TrafficState } from "../model/task-traffic.ts";
 import type { SettingsTable } from "./settings-table.ts";
 
 /** One task of a service on one network. */

@@ -2,9 +2,9 @@ import * as z from "zod";
 import { Hub } from "../../../lib/base/async.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
 import { StoredTable, type StoredTableDeps } from "../../../lib/store/mod.ts";
-import { taskSettingsSchema, wholeServiceSettingsSchema } from "../label-settings.ts";
+import { taskSettingsSchema, wholeServiceSettingsSchema } from "../labels/settings.ts";
+import { differ, type ServiceSettings, type SettingsUpdate } from "../model/service-settings.ts";
 import { serviceWorkloadSchema } from "../policy/identity.ts";
-import { differ, type ServiceSettings, type SettingsUpdate } from "../service-settings.ts";
 
 const stored: z.ZodType<ServiceSettings> = z.object({
   serviceId: z.string(),

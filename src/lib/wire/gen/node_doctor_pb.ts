@@ -1110,7 +1110,7 @@ export const BlockedHostsSchema: GenMessage<BlockedHosts> = /*@__PURE__*/
   messageDesc(file_node_doctor, 21);
 
 /**
- * network/lan-addresses.ts explains the fields.
+ * network/diagnostics/lan-addresses.ts explains the fields.
  *
  * @generated from message weft.node.LanAddresses
  */
@@ -1166,7 +1166,7 @@ export const LanAddresses_AddressSchema: GenMessage<LanAddresses_Address> = /*@_
   messageDesc(file_node_doctor, 22, 0);
 
 /**
- * network/reach/probe.ts explains the fields.
+ * network/diagnostics/reach/probe.ts explains the fields.
  *
  * @generated from message weft.node.TestFirewallRequest
  */

@@ -130,7 +130,7 @@ export const ListParticipantsResponseSchema: GenMessage<ListParticipantsResponse
   messageDesc(file_node_policy, 4);
 
 /**
- * network/owner.ts explains the fields.
+ * network/model/owner.ts explains the fields.
  *
  * @generated from message weft.node.Participant
  */

@@ -1,4 +1,4 @@
-import { type AddressUse, ipam } from "../../../core/network/ipam/mod.ts";
+import { type AddressUse, ipam } from "../../../core/network/networks/ipam/mod.ts";
 import { EngineError, hasCode } from "../../../lib/base/errors.ts";
 import {
   type Cidr,

@@ -1,6 +1,6 @@
 // Gives an overlay another subnet: one that a user names, or one from the swarm's range when it is full.
 import { create } from "@bufbuild/protobuf";
-import { ipam } from "../../../core/network/ipam/mod.ts";
+import { ipam } from "../../../core/network/networks/ipam/mod.ts";
 import { EngineError, hasCode } from "../../../lib/base/errors.ts";
 import { type Cidr, formatCidr, ipToBigInt, parseCidr, sizeOf, tryParseCidr } from "../../../lib/base/ip.ts";
 import type { Cluster, Network } from "../../../lib/wire/gen/swarm_objects_pb.ts";

@@ -1,8 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { create } from "@bufbuild/protobuf";
-import { type DefaultPool, globalDefaultPools, ipam, ulaPool } from "../../../core/network/ipam/mod.ts";
 import { wantsManagedAddresses } from "../../../core/network/mod.ts";
+import { type DefaultPool, globalDefaultPools, ipam, ulaPool } from "../../../core/network/networks/ipam/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import {
   type Cidr,

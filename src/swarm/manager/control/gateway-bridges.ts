@@ -1,7 +1,7 @@
 // Refuses a network or a node if an overlay would have the addresses of a node's docker_gwbridge. Pure.
 
 import { Code, ConnectError } from "@connectrpc/connect";
-import { type GatewayUser, gatewayConflict } from "../../../core/network/ipam/mod.ts";
+import { type GatewayUser, gatewayConflict } from "../../../core/network/networks/ipam/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type Cidr, tryParseCidr } from "../../../lib/base/ip.ts";
 import type { Network, Node } from "../../../lib/wire/gen/swarm_objects_pb.ts";

@@ -7,9 +7,9 @@ import {
   settingLabels,
   taskSettingsSchema,
   wholeServiceSettingsSchema,
-} from "../../../core/network/label-settings.ts";
+} from "../../../core/network/labels/settings.ts";
 import { type EndpointRequest, plainEndpoint, type ServiceSettings } from "../../../core/network/mod.ts";
-import { withSettings } from "../../../core/network/service-settings.ts";
+import { withSettings } from "../../../core/network/model/service-settings.ts";
 import { SettingsTable } from "../../../core/network/services/settings-table.ts";
 import { parseCidr } from "../../../lib/base/ip.ts";
 import type { Labels } from "../../../lib/base/labels/model.ts";

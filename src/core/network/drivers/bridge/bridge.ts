@@ -5,7 +5,7 @@ import type { Kernel } from "../../../kernel/mod.ts";
 import type { HostForwarding } from "../../firewall/forwarding.ts";
 import type { SourceGuard } from "../../firewall/source-guard.ts";
 import { guardTable } from "../../firewall/source-guard-table.ts";
-import type { Endpoint, Network, NetworkSpec } from "../../model.ts";
+import type { Endpoint, Network, NetworkSpec } from "../../model/model.ts";
 import type { Driver } from "../driver.ts";
 import {
   type BridgeDefaults,

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { IpAddress } from "../../../../lib/base/ip.ts";
 import { type KernelObject, objectKey } from "../../../kernel/mod.ts";
-import type { PortBinding } from "../../model.ts";
-import { testEndpoint, testNetwork } from "../../testing.ts";
+import type { PortBinding } from "../../model/model.ts";
+import { testEndpoint, testNetwork } from "../../testing/records.ts";
 import { endpointObjects, networkObjects } from "./desired.ts";
 
 const defaults = {

@@ -11,7 +11,7 @@ import type { KernelObject, Netns } from "../../../kernel/mod.ts";
 import { hostElement, joined, quoted } from "../../firewall/host-table.ts";
 import { limitedPortElements } from "../../firewall/limited-port-elements.ts";
 import { type GuardedPort, hasSourceGuard } from "../../firewall/source-guard.ts";
-import type { Endpoint, Network, PortBinding } from "../../model.ts";
+import type { Endpoint, Network, PortBinding } from "../../model/model.ts";
 import { endpointSysctls } from "../endpoint-options.ts";
 import { publishedIpv6Of } from "./egress-addresses.ts";
 import { isGatewayBridge } from "./gateway-bridge.ts";

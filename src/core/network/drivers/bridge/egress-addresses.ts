@@ -1,7 +1,7 @@
 // The IPv6 addresses on docker_gwbridge by which containers of an overlay reach the outside. They follow from the IPv4
 // addresses and are masqueraded, so they are the same on every host, and the network's record has no subnet for them. Pure.
 import { contains, type IpAddress, ipToBigInt, nthAddress, parseCidr } from "../../../../lib/base/ip.ts";
-import type { Endpoint, IpamPool, Network } from "../../model.ts";
+import type { Endpoint, IpamPool, Network } from "../../model/model.ts";
 import { isGatewayBridge } from "./gateway-bridge.ts";
 
 /** It is part of the mesh's prefix (ingress/ipv6.ts). */

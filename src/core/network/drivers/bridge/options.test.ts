@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { IpAddress } from "../../../../lib/base/ip.ts";
-import type { PortPublish } from "../../model.ts";
-import { testEndpoint, testNetwork } from "../../testing.ts";
+import type { PortPublish } from "../../model/model.ts";
+import { testEndpoint, testNetwork } from "../../testing/records.ts";
 import { endpointOptionErrors, endpointSysctls } from "../endpoint-options.ts";
 import { parseBridgeOptions } from "./options.ts";
 import { type PortOwners, planPorts } from "./port-plan.ts";

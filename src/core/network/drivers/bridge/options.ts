@@ -5,7 +5,7 @@ import { notGoBool, parseGoBool } from "../../../../lib/base/go-values.ts";
 import { familyOf, type IpAddress, type IpFamily, tryParseIp } from "../../../../lib/base/ip.ts";
 import { getOwn } from "../../../../lib/base/records.ts";
 import { isInterfaceName } from "../../firewall/interface-name.ts";
-import type { NetworkSpec } from "../../model.ts";
+import type { NetworkSpec } from "../../model/model.ts";
 
 export const bridgeOptionKeys = {
   name: "com.docker.network.bridge.name",

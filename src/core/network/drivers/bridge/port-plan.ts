@@ -1,6 +1,6 @@
 // How each published port reaches a container, given the bridges that it leads to. Pure.
 import { anyAddress, familyOf, type IpAddress, type IpFamily, isUnspecified } from "../../../../lib/base/ip.ts";
-import type { Endpoint, Network, PortBinding, PortPublish, SandboxRequest } from "../../model.ts";
+import type { Endpoint, Network, PortBinding, PortPublish, SandboxRequest } from "../../model/model.ts";
 import { publishedIpv6Of } from "./egress-addresses.ts";
 import { parseBridgeOptions } from "./options.ts";
 

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Kernel } from "../../../kernel/mod.ts";
-import type { Endpoint, Network, PortBinding } from "../../model.ts";
-import { portsPerBlock } from "../../port-blocks.ts";
+import type { Endpoint, Network, PortBinding } from "../../model/model.ts";
+import { portsPerBlock } from "../../model/port-blocks.ts";
 import { type BridgeDefaults, portObjects } from "./desired.ts";
 
 /** Divides an endpoint's ports into batches. A port stays in its batch when it gains or loses an address. Pure. */

@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../../lib/base/errors.ts";
 import type { IpvlanLink } from "../../../kernel/mod.ts";
-import type { NetworkSpec } from "../../model.ts";
+import type { NetworkSpec } from "../../model/model.ts";
 import { parseLinkMtu, parseParent } from "../parent/parent.ts";
 
 /** Driver options of an ipvlan network, parsed (reference: network-data-plane 10.3). */

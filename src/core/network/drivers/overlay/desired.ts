@@ -12,11 +12,11 @@ import {
 } from "../../../../lib/base/ip.ts";
 import type { KernelObject, Netns, Route } from "../../../kernel/mod.ts";
 import { floodMac } from "../../../kernel/mod.ts";
-import type { DataPath } from "../../data-path-address.ts";
 import { type GuardedPort, hasSourceGuard } from "../../firewall/source-guard.ts";
 import { liberalTrackingIn } from "../../firewall/tcp-tracking.ts";
-import type { Endpoint, IpamPool, Network } from "../../model.ts";
-import { ingressSandboxId } from "../../scope.ts";
+import type { DataPath } from "../../model/data-path-address.ts";
+import type { Endpoint, IpamPool, Network } from "../../model/model.ts";
+import { ingressSandboxId } from "../../model/scope.ts";
 import { vethName } from "../bridge/desired.ts";
 import { ipv6For, ipv6Pool } from "./ipv6.ts";
 import { answeredLocally, arpTable } from "./multicast.ts";

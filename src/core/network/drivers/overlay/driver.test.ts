@@ -4,10 +4,10 @@ import { type Clock, systemClock } from "../../../../lib/base/clock.ts";
 import { macFromIpv4, parseCidr, parseIp, parseMac } from "../../../../lib/base/ip.ts";
 import { silentLog } from "../../../../lib/base/log.ts";
 import { type Kernel, type KernelObject, objectKey } from "../../../kernel/mod.ts";
-import { InheritedState } from "../../inherited-state.ts";
-import { type Endpoint, type Network, plainEndpoint } from "../../model.ts";
-import type { OverlayPeer, PeerTable } from "../../swarm.ts";
-import { noSourceGuard } from "../../testing.ts";
+import { InheritedState } from "../../model/inherited-state.ts";
+import { type Endpoint, type Network, plainEndpoint } from "../../model/model.ts";
+import type { OverlayPeer, PeerTable } from "../../model/swarm.ts";
+import { noSourceGuard } from "../../testing/records.ts";
 import { openOverlayDriver } from "./mod.ts";
 
 const signal = new AbortController().signal;

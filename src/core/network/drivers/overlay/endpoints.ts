@@ -2,7 +2,7 @@ import { runAll } from "../../../../lib/base/errors.ts";
 import { formatCidr } from "../../../../lib/base/ip.ts";
 import type { Log } from "../../../../lib/base/log.ts";
 import type { Kernel, KernelObject } from "../../../kernel/mod.ts";
-import type { Endpoint, Network } from "../../model.ts";
+import type { Endpoint, Network } from "../../model/model.ts";
 import { requestedSysctls } from "../bridge/desired.ts";
 import { endpointObjects } from "./desired.ts";
 import { isSameLayout, subnetFor, subnetsOf } from "./subnets.ts";

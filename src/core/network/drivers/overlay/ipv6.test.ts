@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatCidr, nthAddress, parseCidr, parseIp } from "../../../../lib/base/ip.ts";
-import type { NetworkSpec } from "../../model.ts";
-import { testNetwork } from "../../testing.ts";
+import type { NetworkSpec } from "../../model/model.ts";
+import { testNetwork } from "../../testing/records.ts";
 import { ipv6For } from "./ipv6.ts";
 
 function derived(ipv4: string, subnets: readonly string[], change: Partial<NetworkSpec> = {}): string | undefined {

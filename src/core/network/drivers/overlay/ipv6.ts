@@ -2,7 +2,7 @@
 // addresses cannot clash unless their IPv4 addresses do.
 import { derivedIpv6 } from "../../../../lib/base/derived-ipv6.ts";
 import { type Cidr, familyOf, type IpAddress } from "../../../../lib/base/ip.ts";
-import type { IpamPool, Network } from "../../model.ts";
+import type { IpamPool, Network } from "../../model/model.ts";
 import { parseOverlayOptions } from "./options.ts";
 import { firstSegmentSubnets } from "./subnets.ts";
 

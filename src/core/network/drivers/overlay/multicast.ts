@@ -3,7 +3,7 @@
 import { type IpAddress, parseCidr } from "../../../../lib/base/ip.ts";
 import { truth } from "../../../../lib/base/labels/grammars.ts";
 import { baseChain, type KernelObject, type Netns, type NftTable, nftLines, nftTables } from "../../../kernel/mod.ts";
-import type { NetworkSpec } from "../../model.ts";
+import type { NetworkSpec } from "../../model/model.ts";
 import { overlayOptionKeys } from "./options.ts";
 
 export function hasMulticast(spec: Pick<NetworkSpec, "driver" | "options">): boolean {

@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { truth } from "../../../../lib/base/labels/grammars.ts";
-import type { NetworkSpec } from "../../model.ts";
+import type { NetworkSpec } from "../../model/model.ts";
 
 /** Option keys, as the API and the manager spell them (reference: network-data-plane 2.2). */
 export const overlayOptionKeys = {

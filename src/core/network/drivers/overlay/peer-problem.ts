@@ -1,6 +1,6 @@
 import { familyOf, isMulticast, isUnspecified, macToBytes } from "../../../../lib/base/ip.ts";
 import { floodMac } from "../../../kernel/mod.ts";
-import type { OverlayPeer } from "../../swarm.ts";
+import type { OverlayPeer } from "../../model/swarm.ts";
 import { type Subnet, subnetFor } from "./subnets.ts";
 
 /** Why a peer's record cannot be programmed; undefined if it can. */

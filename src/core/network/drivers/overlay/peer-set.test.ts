@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { macFromIpv4, parseCidr, parseIp, parseMac } from "../../../../lib/base/ip.ts";
-import type { OverlayPeer } from "../../swarm.ts";
+import type { OverlayPeer } from "../../model/swarm.ts";
 import { keyText, PeerSet } from "./peer-set.ts";
 
 const vtep1 = parseIp("192.0.2.1");

@@ -1,6 +1,6 @@
 import { enterGroup, leaveGroup } from "../../../../lib/base/groups.ts";
 import { formatCidr, type IpAddress, type MacAddress } from "../../../../lib/base/ip.ts";
-import type { OverlayPeer } from "../../swarm.ts";
+import type { OverlayPeer } from "../../model/swarm.ts";
 
 /** An address, hardware address or host whose kernel entry may have to change. */
 export type PeerKey =

@@ -1,6 +1,6 @@
 import type { Netns } from "../../../kernel/mod.ts";
-import type { Endpoint, Network } from "../../model.ts";
-import type { OverlayPeer } from "../../swarm.ts";
+import type { Endpoint, Network } from "../../model/model.ts";
+import type { OverlayPeer } from "../../model/swarm.ts";
 
 /** Network policy follows the overlays through this interface, and adds fields to their peer records. */
 export interface OverlayPolicy {

@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { type Cidr, contains, familyOf, formatCidr } from "../../../../lib/base/ip.ts";
-import type { IpamPool, Network } from "../../model.ts";
+import type { IpamPool, Network } from "../../model/model.ts";
 import { parseOverlayOptions } from "./options.ts";
 
 /** One link of a network: a bridge and its VXLAN device. */

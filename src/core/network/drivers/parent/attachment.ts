@@ -1,4 +1,4 @@
-import type { Network } from "../../model.ts";
+import type { Network } from "../../model/model.ts";
 import { parseIpvlanOptions } from "../ipvlan/options.ts";
 import { parseMacvlanOptions } from "../macvlan/options.ts";
 

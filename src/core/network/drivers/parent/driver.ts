@@ -9,7 +9,7 @@ import {
   type KernelObject,
   type MacvlanLink,
 } from "../../../kernel/mod.ts";
-import type { Endpoint, Network, NetworkSpec } from "../../model.ts";
+import type { Endpoint, Network, NetworkSpec } from "../../model/model.ts";
 import { interfaceObjects } from "../bridge/desired.ts";
 import type { Driver } from "../driver.ts";
 import { hasRouter } from "./attachment.ts";

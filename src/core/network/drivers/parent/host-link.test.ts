@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatCidr, parseCidr, parseIp, parseMac } from "../../../../lib/base/ip.ts";
 import { type FakeKernel, openFakeKernel } from "../../../kernel/mod.ts";
-import type { NetworkSpec } from "../../model.ts";
-import { withNetworks } from "../../test-module.ts";
-import { testNetwork, testRequest, testSpec } from "../../testing.ts";
+import type { NetworkSpec } from "../../model/model.ts";
+import { withNetworks } from "../../testing/module.ts";
+import { testNetwork, testRequest, testSpec } from "../../testing/records.ts";
 import { checkConnectHost, planHostLink } from "./host-link.ts";
 
 const signal = new AbortController().signal;

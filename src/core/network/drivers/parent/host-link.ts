@@ -25,7 +25,7 @@ import {
   type RouteInfo,
   weftGroup,
 } from "../../../kernel/mod.ts";
-import type { Network, NetworkSpec } from "../../model.ts";
+import type { Network, NetworkSpec } from "../../model/model.ts";
 import { parseIpvlanOptions } from "../ipvlan/options.ts";
 import { parseMacvlanOptions } from "../macvlan/options.ts";
 

@@ -3,7 +3,7 @@ import { EngineError, messageOf } from "../../../../lib/base/errors.ts";
 import type { Log } from "../../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../../lib/base/reconcile.ts";
 import type { Kernel } from "../../../kernel/mod.ts";
-import type { Endpoint, Network } from "../../model.ts";
+import type { Endpoint, Network } from "../../model/model.ts";
 import { connectsHost, type LinkedContainer, planHostLink } from "./host-link.ts";
 
 interface HostLinksDeps {

@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { isInterfaceName } from "../../firewall/interface-name.ts";
-import type { NetworkSpec } from "../../model.ts";
+import type { NetworkSpec } from "../../model/model.ts";
 
 /** The two drivers whose networks have a parent interface. */
 export type ParentDriverName = "macvlan" | "ipvlan";

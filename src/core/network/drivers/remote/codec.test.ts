@@ -3,7 +3,7 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { parseCidr, parseMac } from "../../../../lib/base/ip.ts";
-import { testEndpoint, testNetwork } from "../../testing.ts";
+import { testEndpoint, testNetwork } from "../../testing/records.ts";
 import { createEndpointBody, createNetworkBody, decodeCapabilities, decodeEndpoint, decodeJoin } from "./codec.ts";
 import { endpointObjects } from "./driver.ts";
 

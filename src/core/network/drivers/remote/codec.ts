@@ -10,7 +10,7 @@ import {
   tryParseMac,
 } from "../../../../lib/base/ip.ts";
 import { getOwn } from "../../../../lib/base/records.ts";
-import type { Endpoint, IpamPool, Network } from "../../model.ts";
+import type { Endpoint, IpamPool, Network } from "../../model/model.ts";
 import type { RemotePorts } from "../driver.ts";
 
 /**

@@ -3,9 +3,9 @@ import { EngineError, messageOf } from "../../../../lib/base/errors.ts";
 import type { Log } from "../../../../lib/base/log.ts";
 import { Collection, type Seal, type Store } from "../../../../lib/store/mod.ts";
 import type { Kernel, KernelObject, Netns } from "../../../kernel/mod.ts";
-import type { Endpoint } from "../../model.ts";
-import { MethodMissing, type Outbox, type PluginMessage, type Plugins } from "../../plugins/mod.ts";
+import type { Endpoint } from "../../model/model.ts";
 import type { Driver, RemotePorts, RemotePrepare } from "../driver.ts";
+import { MethodMissing, type Outbox, type PluginMessage, type Plugins } from "../plugins/mod.ts";
 import {
   type Capabilities,
   createEndpointBody,

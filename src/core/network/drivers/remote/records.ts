@@ -2,7 +2,7 @@ import * as z from "zod";
 import type { IpAddress } from "../../../../lib/base/ip.ts";
 import { checkStored, field, schemaOf } from "../../../../lib/base/stored-json.ts";
 import type { RecordCodec } from "../../../../lib/store/mod.ts";
-import { cidrSchema } from "../../record-schemas.ts";
+import { cidrSchema } from "../../model/record-schemas.ts";
 import type { JoinResponse } from "./codec.ts";
 
 /**

@@ -6,7 +6,7 @@ import { Socket } from "node:net";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Kernel, Netns } from "../../../../../src/core/kernel/mod.ts";
-import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import type { Log } from "../../../../../src/lib/base/log.ts";
 import { hostIp, inOwnMachine, openWorld, shell, tcpCall, tcpServer } from "../../../../support/network-world.ts";
 

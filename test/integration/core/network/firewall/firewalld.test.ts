@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { removeForwardRules } from "../../../../../src/core/network/mod.ts";
-import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import { parseIp } from "../../../../../src/lib/base/ip.ts";
 import { silentLog } from "../../../../../src/lib/base/log.ts";
 import { BootedHosts } from "../../../../support/booted-host.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { removeForwardRules } from "../../../../../src/core/network/mod.ts";
-import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import { parseCidr, parseIp } from "../../../../../src/lib/base/ip.ts";
 import { silentLog } from "../../../../../src/lib/base/log.ts";
 import { eventually } from "../../../../support/lab.ts";

@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { test } from "node:test";
 import type { Kernel, Netns } from "../../../../../src/core/kernel/mod.ts";
 import type { NetworksConfig, PortReport } from "../../../../../src/core/network/mod.ts";
-import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import { familyOf, type IpAddress, isUnspecified, parseCidr, parseIp } from "../../../../../src/lib/base/ip.ts";
 import { hostIp, inOwnMachine, openWorld, shell, tcpCall } from "../../../../support/network-world.ts";
 

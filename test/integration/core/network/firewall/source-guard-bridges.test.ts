@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
 import { type NetworkSpec, plainEndpoint, type SandboxRequest } from "../../../../../src/core/network/mod.ts";
-import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import { parseCidr, parseIp } from "../../../../../src/lib/base/ip.ts";
 import {
   arpClaim,

@@ -2,7 +2,7 @@
 // without bridge filtering, where every forgery succeeds, and then gets the guard while its tasks keep running.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { gatewayBridgeSpec } from "../../../../../src/core/network/local/predefined.ts";
+import { gatewayBridgeSpec } from "../../../../../src/core/network/networks/local/predefined.ts";
 import { macFromIpv4, parseCidr, parseIp } from "../../../../../src/lib/base/ip.ts";
 import { arpClaim, receiver, type Station, sendFrames, tagged, udpFrame } from "../../../../support/frames.ts";
 import { inOwnMachine, shell } from "../../../../support/network-world.ts";

@@ -16,7 +16,7 @@ import {
   type SwarmNetworks,
   type TableUsage,
 } from "../../../../../src/core/network/mod.ts";
-import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import { systemClock } from "../../../../../src/lib/base/clock.ts";
 import { messageOf } from "../../../../../src/lib/base/errors.ts";
 import { parseCidr, parseIp } from "../../../../../src/lib/base/ip.ts";

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { type HostKernel, openKernel } from "../../../../../src/core/kernel/mod.ts";
 import type { Network, NetworksConfig, SandboxRequest, ServicePort } from "../../../../../src/core/network/mod.ts";
-import { testNetwork, testRequest } from "../../../../../src/core/network/testing.ts";
+import { testNetwork, testRequest } from "../../../../../src/core/network/testing/records.ts";
 import { type Cidr, parseCidr, parseIp } from "../../../../../src/lib/base/ip.ts";
 import { silentLog } from "../../../../../src/lib/base/log.ts";
 import { shell } from "../../../../support/network-world.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kernelOperations } from "../../../../../src/core/kernel/mod.ts";
 import { plainEndpoint } from "../../../../../src/core/network/mod.ts";
-import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import { parseIp } from "../../../../../src/lib/base/ip.ts";
 import { receiver, sendFrames, tagged, udpFrame } from "../../../../support/frames.ts";
 import { eventually } from "../../../../support/lab.ts";

@@ -2,7 +2,7 @@
 // behind one port.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import { eventually } from "../../../../../src/lib/base/testing-eventually.ts";
 import {
   hostIp,

@@ -5,7 +5,7 @@ import { createSocket } from "node:dgram";
 import { Socket } from "node:net";
 import { test } from "node:test";
 import type { Kernel, Netns } from "../../../../../src/core/kernel/mod.ts";
-import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import { parseIp } from "../../../../../src/lib/base/ip.ts";
 import {
   hostIp,

@@ -4,8 +4,8 @@ import { contains, type IpAddress, type MacAddress } from "../../../../../lib/ba
 import type { Log } from "../../../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../../../lib/base/reconcile.ts";
 import { canWriteHeaders, headerWritesForbidden, type Kernel, type LinkInfo } from "../../../../kernel/mod.ts";
-import type { Network } from "../../../model.ts";
-import type { SwarmNetworks } from "../../../swarm.ts";
+import type { Network } from "../../../model/model.ts";
+import type { SwarmNetworks } from "../../../model/swarm.ts";
 import { hasDirectPath, parseOverlayOptions } from "../options.ts";
 import type { PeerKey, PeerSet } from "../peer-set.ts";
 import { DirectNetwork } from "./direct-network.ts";

@@ -8,7 +8,7 @@
  */
 import { type Cidr, ipToBigInt, type MacAddress, macToBytes, parseMac } from "../../../../../lib/base/ip.ts";
 import type { FrameMatch, KernelObject, Netns } from "../../../../kernel/mod.ts";
-import type { Network } from "../../../model.ts";
+import type { Network } from "../../../model/model.ts";
 import { vethName } from "../../bridge/desired.ts";
 import { overlayNamespace } from "../desired.ts";
 import { parseOverlayOptions } from "../options.ts";

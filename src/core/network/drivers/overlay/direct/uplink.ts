@@ -1,7 +1,7 @@
 // Decides whether this host can send a network's packets without VXLAN, and to which hosts.
 import { type Cidr, formatCidr, type IpAddress, type MacAddress, overlaps } from "../../../../../lib/base/ip.ts";
 import type { Kernel, LinkInfo } from "../../../../kernel/mod.ts";
-import type { SwarmNetworks } from "../../../swarm.ts";
+import type { SwarmNetworks } from "../../../model/swarm.ts";
 
 /** The interface with the node's data path address. */
 export interface Uplink {

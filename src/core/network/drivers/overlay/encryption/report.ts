@@ -1,7 +1,7 @@
 import { messageOf } from "../../../../../lib/base/errors.ts";
 import { familyOf, type IpAddress } from "../../../../../lib/base/ip.ts";
 import type { Kernel, SecurityAssociation } from "../../../../kernel/mod.ts";
-import type { Network } from "../../../model.ts";
+import type { Network } from "../../../model/model.ts";
 import type { OverlayHost } from "../desired.ts";
 import { receiveSpis, securityMark, sendSpi } from "./desired.ts";
 import { guardFamily, guardTable, stoppedSets, vniSet } from "./guards.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Kernel, Netns } from "../../../../../../src/core/kernel/mod.ts";
 import { plainEndpoint } from "../../../../../../src/core/network/mod.ts";
-import { testSpec } from "../../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../../src/core/network/testing/records.ts";
 import { parseIp } from "../../../../../../src/lib/base/ip.ts";
 import { eventually } from "../../../../../support/lab.ts";
 import {

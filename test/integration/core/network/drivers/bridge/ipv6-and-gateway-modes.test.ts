@@ -10,7 +10,7 @@ import {
   type Sandbox,
   type SandboxRequest,
 } from "../../../../../../src/core/network/mod.ts";
-import { testSpec } from "../../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../../src/core/network/testing/records.ts";
 import { type IpAddress, parseIp } from "../../../../../../src/lib/base/ip.ts";
 import { routerAdvertisement, sendFrames } from "../../../../../support/frames.ts";
 import { eventually } from "../../../../../support/lab.ts";

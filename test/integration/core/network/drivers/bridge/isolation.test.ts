@@ -5,7 +5,7 @@ import { createSocket } from "node:dgram";
 import { test } from "node:test";
 import type { Kernel, Netns } from "../../../../../../src/core/kernel/mod.ts";
 import type { PortPublish } from "../../../../../../src/core/network/mod.ts";
-import { testSpec } from "../../../../../../src/core/network/testing.ts";
+import { testSpec } from "../../../../../../src/core/network/testing/records.ts";
 import { type IpAddress, parseCidr, parseIp } from "../../../../../../src/lib/base/ip.ts";
 import {
   hostIp,

@@ -1,0 +1,47 @@
+import { familyOf } from "../../../../lib/base/ip.ts";
+import { gatewayBridgeName } from "../../drivers/bridge/gateway-bridge.ts";
+import type { NodeMesh, PublishedMeshPort } from "../../ingress/mod.ts";
+import type { HostPorts } from "../../portmapping/host-ports.ts";
+import { portWithoutAddress, refusedPort } from "./closed-ports.ts";
+import type { PublishedPort } from "./explain.ts";
+
+/** Why the label has no effect on a port. */
+const notDirect: Partial<Record<PublishedMeshPort["ipv6"], string>> = {
+  tasks: "weft.ipv6=direct is not in force: some tasks run on dockerd or an earlier release, or without IPv6",
+  node: "weft.ipv6=direct is not in force: this host does not forward IPv6, or weftd's log has the reason",
+};
+
+/** The ports of the routing mesh: open ones, and those that this node could not open. */
+export function meshPorts(mesh: Pick<NodeMesh, "ports">, stateOf: HostPorts["stateOf"]): readonly PublishedPort[] {
+  const { network, sandbox, published, refused } = mesh.ports;
+  const common = {
+    network,
+    bridge: gatewayBridgeName,
+    gatewayMode: "nat",
+    trustedInterfaces: [],
+  } as const;
+  const open = published.flatMap(({ service, bindings, holder, ipv6 }) =>
+    bindings.map((binding): PublishedPort => {
+      const { isReserved, isRelayed } = stateOf(holder, binding);
+      const family = familyOf(binding.hostAddress);
+      const target = family === 4 || ipv6 === "direct" ? sandbox[family] : undefined;
+      const remark = family === 6 ? notDirect[ipv6] : undefined;
+      const relays = { isRelayed: isRelayed && target === undefined, isLoopbackRelayed: isRelayed };
+      return { ...binding, ...common, container: `service ${service.name}`, target, isReserved, ...relays, remark };
+    }),
+  );
+  const closed = ({ port, service, hostRanges }: Pick<PublishedMeshPort, "port" | "service" | "hostRanges">) => ({
+    protocol: port.protocol,
+    containerPort: port.publishedPort,
+    hostPort: port.publishedPort,
+    hostRanges,
+    container: `service ${service.name}`,
+    network,
+    target: sandbox[4],
+  });
+  return [
+    ...open,
+    ...published.filter(({ bindings }) => bindings.length === 0).map((one) => portWithoutAddress(closed(one))),
+    ...refused.map((one) => refusedPort(closed(one), one.reason)),
+  ];
+}

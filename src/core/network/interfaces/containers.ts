@@ -1,0 +1,231 @@
+import type { Hub } from "../../../lib/base/async.ts";
+import { EngineError } from "../../../lib/base/errors.ts";
+import { contains, formatCidr, type IpAddress } from "../../../lib/base/ip.ts";
+import { type Meter, timed } from "../../../lib/base/meter.ts";
+import type { SharedNetworks } from "../cluster/shared-networks.ts";
+import type { NameTable } from "../dns/dns.ts";
+import type { NetworksConfig } from "../model/config.ts";
+import type { Endpoint, EndpointRequest, Network, NetworkEvent, Sandbox, SandboxRequest } from "../model/model.ts";
+import { withVisibleScope } from "../model/scope.ts";
+import type { SwarmNetworks } from "../model/swarm.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
+import type { KnownNetworks } from "../networks/catalogue/known-networks.ts";
+import { containerWorkload } from "../policy/identity.ts";
+import { checkEndpoint } from "../sandbox/check-endpoint.ts";
+import type { Sandboxes } from "../sandbox/sandboxes.ts";
+import type { Networks } from "./networks.ts";
+import type { NetworkRecovery } from "./recovery.ts";
+
+/** Containers' networking, from creation to removal: the interface for the engine. */
+export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
+  /**
+   * Refuses what could not start, before a container is created: unknown network, invalid address, alias on the
+   * default bridge.
+   */
+  check(request: Pick<SandboxRequest, "mode" | "endpoints" | "publish">): Promise<void>;
+  /** Keeps the name of a Compose service for its project, so that no other project's answers while the container is stopped. */
+  reserveName(request: NameRequest): Disposable;
+  /**
+   * Creates the namespace (fast), so that the runtime can start while `openSandbox` works. Idempotent. Returns its
+   * path.
+   */
+  prepareSandbox(sandboxId: string, mode: SandboxRequest["mode"]): Promise<string>;
+  /** Builds or rebuilds all of a container's networking. Idempotent. If it rejects, it has removed everything that it made. */
+  openSandbox(request: SandboxRequest, signal: AbortSignal): Promise<Sandbox>;
+  /** Takes over a running container's networking after a restart. A failure is retried until the sandbox is closed. */
+  recoverSandbox(request: SandboxRequest): Promise<void>;
+  /** Removes endpoints, names, ports, namespace. Idempotent; unknown ids are fine. */
+  closeSandbox(sandboxId: string, signal: AbortSignal): Promise<void>;
+  sandbox(sandboxId: string): Sandbox | undefined;
+  connect(sandboxId: string, request: EndpointRequest, signal: AbortSignal): Promise<Endpoint>;
+  /** Adds endpoints on different networks in one change: all of them, or none. */
+  connectAll(
+    sandboxId: string,
+    requests: readonly EndpointRequest[],
+    signal: AbortSignal,
+  ): Promise<readonly Endpoint[]>;
+  disconnect(sandboxId: string, networkTerm: string, signal: AbortSignal): Promise<void>;
+  /**
+   * IPv4 address of a running container on the default bridge. Works before its sandbox has been taken over after a
+   * restart.
+   */
+  defaultBridgeAddress(containerId: string): IpAddress | undefined;
+  /**
+   * Updates a container's hosts file and its access through the default bridge after the other ends of its links
+   * changed.
+   */
+  relink(sandboxId: string, linkedHosts: SandboxRequest["linkedHosts"], signal: AbortSignal): Promise<void>;
+  /**
+   * A process that may change links, addresses and routes has joined the sandbox. From now on its changes are not
+   * undone.
+   */
+  yieldControl(sandboxId: string, signal: AbortSignal): Promise<void>;
+  /** `docker rename`: updates names and hosts files. */
+  rename(sandboxId: string, containerName: string): Promise<void>;
+  /** Called at the start, after `recoverSandbox` for every living container: removes what dead processes left behind. */
+  recovered(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
+}
+
+type NameRequest = Pick<SandboxRequest, "containerId" | "containerName" | "endpoints" | "labels">;
+
+interface HostContainersDeps {
+  readonly names: Pick<NameTable, "declare" | "delete">;
+  readonly catalogue: Catalogue;
+  readonly known: KnownNetworks;
+  readonly sandboxes: Sandboxes;
+  readonly shared: Pick<SharedNetworks, "reapSoon">;
+  readonly recovery: NetworkRecovery;
+  readonly swarm: () => SwarmNetworks;
+  readonly events: Hub<NetworkEvent>;
+  readonly config: NetworksConfig;
+  readonly meter: Meter;
+}
+
+export class HostContainers implements ContainerNetworks {
+  readonly #deps: HostContainersDeps;
+
+  constructor(deps: HostContainersDeps) {
+    this.#deps = deps;
+  }
+
+  async find(term: string): Promise<Network> {
+    return withVisibleScope(this.#deps.known.find(term));
+  }
+
+  events(listener: (event: NetworkEvent) => void): Disposable {
+    return this.#deps.events.listen(listener);
+  }
+
+  reserveName({ containerId, containerName, endpoints, labels = {} }: NameRequest): Disposable {
+    const { catalogue, known, names } = this.#deps;
+    const member = containerWorkload(containerId, containerName, labels).identity;
+    const reservations = new DisposableStack();
+    for (const { network, aliases } of endpoints) {
+      const own = aliases.filter((alias) => alias === member.service);
+      const id = own.length === 0 ? undefined : (catalogue.network(network) ?? known.named(network)[0])?.id;
+      if (id === undefined) continue;
+      names.declare(id, containerId, { names: own, member, virtualIp: undefined });
+      reservations.defer(() => names.delete(id, containerId));
+    }
+    return reservations;
+  }
+
+  async check({ endpoints }: Pick<SandboxRequest, "mode" | "endpoints" | "publish">): Promise<void> {
+    const { config, known, swarm } = this.#deps;
+    for (const endpoint of endpoints) {
+      if (config.bridgeDisabled && endpoint.network === "bridge") continue;
+      const network = known.tryFind(endpoint.network);
+      if (network !== undefined) checkEndpoint(network, endpoint);
+      // A worker knows only the networks in use on it. The manager checks the others at start.
+      else if (swarm().role !== "worker") known.find(endpoint.network);
+
+      this.#refuseRetiringAddress(endpoint);
+    }
+  }
+
+  /** The container could not start once the subnet is gone. The leader allows it, for containers that have it already. */
+  #refuseRetiringAddress({ network: term, ipv4, task }: EndpointRequest): void {
+    if (ipv4 === undefined || task !== undefined) return;
+
+    const { known, swarm } = this.#deps;
+    const network = known.tryFind(term) ?? known.tryFindElsewhere(term);
+    if (network === undefined) return;
+
+    const subnet = swarm()
+      .retiringSubnets?.(network.id)
+      .find((one) => contains(one, ipv4));
+    if (subnet === undefined) return;
+
+    const found = `its subnet ${formatCidr(subnet)} is being removed from network ${network.spec.name}`;
+    throw new EngineError("conflict", `cannot use the address ${ipv4}: ${found}. Choose one in another of its subnets`);
+  }
+
+  prepareSandbox(sandboxId: string, mode: SandboxRequest["mode"]): Promise<string> {
+    return this.#deps.sandboxes.prepare(sandboxId, mode, new AbortController().signal);
+  }
+
+  async openSandbox(request: SandboxRequest, signal: AbortSignal): Promise<Sandbox> {
+    const { catalogue, meter, sandboxes, shared } = this.#deps;
+    const former = catalogue.endpointsOf(request.sandboxId).map(({ id }) => id);
+    const opening = timed(meter, "network.allocate", () => sandboxes.open(request, signal));
+    const sandbox = await this.#reapingIfItFails(opening);
+
+    const hasLeftNetwork = former.some((id) => catalogue.endpoint(id) === undefined);
+    if (hasLeftNetwork) shared.reapSoon();
+    return sandbox;
+  }
+
+  recoverSandbox(request: SandboxRequest): Promise<void> {
+    return this.#deps.sandboxes.recover(request);
+  }
+
+  async closeSandbox(sandboxId: string, signal: AbortSignal): Promise<void> {
+    try {
+      const { meter, sandboxes } = this.#deps;
+      await timed(meter, "network.release", () => sandboxes.close(sandboxId, signal));
+    } finally {
+      this.#deps.shared.reapSoon();
+    }
+  }
+
+  sandbox(sandboxId: string): Sandbox | undefined {
+    return this.#deps.sandboxes.sandbox(sandboxId);
+  }
+
+  async connect(sandboxId: string, request: EndpointRequest, signal: AbortSignal): Promise<Endpoint> {
+    this.#refuseRetiringAddress(request);
+
+    const [endpoint] = await this.connectAll(sandboxId, [request], signal);
+    if (endpoint === undefined) throw new EngineError("internal", `endpoint on ${request.network} is gone`);
+    return endpoint;
+  }
+
+  connectAll(
+    sandboxId: string,
+    requests: readonly EndpointRequest[],
+    signal: AbortSignal,
+  ): Promise<readonly Endpoint[]> {
+    const { meter, sandboxes } = this.#deps;
+    return this.#reapingIfItFails(
+      timed(meter, "network.connect", () => sandboxes.connect(sandboxId, requests, signal)),
+    );
+  }
+
+  /** An endpoint that is undone may have been the last one on a swarm's network. */
+  async #reapingIfItFails<T>(adding: Promise<T>): Promise<T> {
+    try {
+      return await adding;
+    } catch (error) {
+      this.#deps.shared.reapSoon();
+      throw error;
+    }
+  }
+
+  async disconnect(sandboxId: string, networkTerm: string, signal: AbortSignal): Promise<void> {
+    await this.#deps.sandboxes.disconnect(sandboxId, networkTerm, signal);
+    this.#deps.shared.reapSoon();
+  }
+
+  defaultBridgeAddress(containerId: string): IpAddress | undefined {
+    const { catalogue } = this.#deps;
+    const bridge = catalogue.networks().find((network) => network.spec.name === "bridge");
+    const endpoints = bridge === undefined ? [] : catalogue.endpointsOn(bridge.id);
+    return endpoints.find((endpoint) => endpoint.containerId === containerId)?.ipv4?.address;
+  }
+
+  relink(sandboxId: string, linkedHosts: SandboxRequest["linkedHosts"], signal: AbortSignal): Promise<void> {
+    return this.#deps.sandboxes.relink(sandboxId, linkedHosts, signal);
+  }
+
+  yieldControl(sandboxId: string, signal: AbortSignal): Promise<void> {
+    return this.#deps.sandboxes.yieldControl(sandboxId, signal);
+  }
+
+  rename(sandboxId: string, containerName: string): Promise<void> {
+    return this.#deps.sandboxes.rename(sandboxId, containerName);
+  }
+
+  recovered(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+    return this.#deps.recovery.finish(liveSandboxes, signal);
+  }
+}

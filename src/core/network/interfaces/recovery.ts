@@ -1,0 +1,99 @@
+import { join } from "node:path";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { crashPoint } from "../../../lib/base/crash-point.ts";
+import type { Log } from "../../../lib/base/log.ts";
+import type { Kernel, SocketStore } from "../../kernel/mod.ts";
+import type { SharedNetworks } from "../cluster/shared-networks.ts";
+import type { NameTable } from "../dns/mod.ts";
+import type { OverlayDriver } from "../drivers/overlay/mod.ts";
+import { type EgressHostTable, storedOwner } from "../egress/host-table.ts";
+import type { InheritedState } from "../model/inherited-state.ts";
+import { connectsHosts } from "../model/scope.ts";
+import type { SwarmNetworks } from "../model/swarm.ts";
+import type { Catalogue } from "../networks/catalogue/catalogue.ts";
+import type { PredefinedNetworks } from "../networks/local/predefined-networks.ts";
+import type { RemoteNetworks } from "../networks/local/remote-networks.ts";
+import type { Sandboxes } from "../sandbox/sandboxes.ts";
+import type { HostNodeNetworks } from "./node.ts";
+
+/** How long queries for unknown names are delayed after a restart. Resolvers give up later than this. */
+const maxLearningMs = 8000;
+
+interface NetworkRecoveryDeps {
+  readonly kernel: Kernel;
+  readonly catalogue: Catalogue;
+  readonly names: NameTable;
+  readonly inherited: InheritedState;
+  readonly sandboxes: Sandboxes;
+  readonly node: HostNodeNetworks;
+  readonly shared: SharedNetworks;
+  readonly predefined: PredefinedNetworks;
+  readonly remote: RemoteNetworks;
+  readonly overlay: OverlayDriver;
+  readonly egressTable: EgressHostTable;
+  readonly socketStore: SocketStore | undefined;
+  readonly swarm: () => SwarmNetworks;
+  readonly execRoot: string;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * Takes over after a restart: state from before is kept until it is known what still uses it. Names are incomplete
+ * until this host's containers have been recovered and other nodes have sent theirs, so queries for unknown names wait.
+ */
+export class NetworkRecovery implements Disposable {
+  readonly #deps: NetworkRecoveryDeps;
+  /** Ends when all containers of the previous process have been taken over. */
+  #learningOwn: Disposable | undefined;
+  readonly #learning = new DisposableStack();
+
+  constructor(deps: NetworkRecoveryDeps) {
+    this.#deps = deps;
+    if (deps.catalogue.endpoints().length > 0) this.#learn();
+  }
+
+  /** Whether recovery is over. From then on, endpoints without a sandbox are dead. */
+  get isFinished(): boolean {
+    return this.#deps.inherited.isRecovered;
+  }
+
+  /** Called when all living containers have been taken over: removes what the others left. */
+  async finish(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+    const { inherited, kernel, log, node, overlay, predefined, remote, sandboxes, shared, socketStore, swarm } =
+      this.#deps;
+    const isAlive = (id: string) => liveSandboxes.has(id) || sandboxes.has(id);
+    if (swarm().role === "none") await node.leaveNetworks(signal);
+    else await shared.reopenBalancers(signal);
+    await this.#deps.egressTable.set(storedOwner, [], signal);
+    await sandboxes.releaseDead(isAlive);
+    await remote.releaseUnknown();
+    await predefined.ensureDefaultBridge(true, signal);
+    await shared.reap(signal);
+    await overlay.recovered();
+    const swept = await kernel.sweep(join(this.#deps.execRoot, "netns"), signal);
+    if (swept.length > 0) log.info("removed resources left by dead processes", { objects: swept.length });
+    crashPoint("networks.recovered");
+    this.#learningOwn?.[Symbol.dispose]();
+    socketStore?.recovered();
+    inherited.recovered();
+  }
+
+  [Symbol.dispose](): void {
+    this.#learning.dispose();
+  }
+
+  #learn(): void {
+    const { catalogue, clock, names, inherited } = this.#deps;
+    const own = names.learning();
+    this.#learningOwn = own;
+    this.#learning.use(clock.after(maxLearningMs, () => own[Symbol.dispose]()));
+    for (const network of catalogue.networks()) {
+      if (!connectsHosts(network) || catalogue.endpointsOn(network.id).length === 0) continue;
+      const learning = this.#learning.use(names.learning(network.id));
+      const end = () => learning[Symbol.dispose]();
+      this.#learning.use(inherited.whenReplaceable(network.id, end));
+      this.#learning.use(clock.after(maxLearningMs, end));
+    }
+  }
+}

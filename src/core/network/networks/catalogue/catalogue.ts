@@ -1,0 +1,162 @@
+import { Hub } from "../../../../lib/base/async.ts";
+import { leaveGroup } from "../../../../lib/base/groups.ts";
+import { type Change, Collection, type Seal, type Store } from "../../../../lib/store/mod.ts";
+import type { Endpoint, Network } from "../../model/model.ts";
+import { TakenAddresses } from "../ipam/taken-addresses.ts";
+import { FormerEndpoints } from "./former-endpoints.ts";
+import { endpointCodec, type NetworkRecord, networkCodec } from "./records.ts";
+
+/**
+ * The networks and endpoints of this host, in memory and in the store. An endpoint is here as soon as its addresses
+ * are chosen, so that no other gets them, and is on disk before anything is built for it.
+ */
+export class Catalogue {
+  /** Emits when a network has been stored or deleted. */
+  readonly networkChanges = new Hub<void>();
+  readonly former = new FormerEndpoints();
+  readonly #store: Store;
+  readonly #networkRecords: Collection<NetworkRecord>;
+  readonly #endpointRecords: Collection<Endpoint>;
+  readonly #networks = new Map<string, NetworkRecord>();
+  /** Several networks can have one name: one of the swarm and one of this host. */
+  readonly #byName = new Map<string, Map<string, Network>>();
+  readonly #endpoints = new Map<string, Endpoint>();
+  readonly #byNetwork = new Map<string, Map<string, Endpoint>>();
+  readonly #taken = new Map<string, TakenAddresses>();
+  readonly #bySandbox = new Map<string, Map<string, Endpoint>>();
+  /** The ids of deleted endpoints whose records are still on disk. The next commit deletes them, or the next start. */
+  readonly #stale = new Set<string>();
+
+  private constructor(store: Store, seal: Seal) {
+    this.#store = store;
+    this.#networkRecords = new Collection({ store, prefix: "network", codec: networkCodec, seal });
+    this.#endpointRecords = new Collection({ store, prefix: "endpoint", codec: endpointCodec, seal });
+  }
+
+  static async load(store: Store, seal: Seal): Promise<Catalogue> {
+    const catalogue = new Catalogue(store, seal);
+    for (const { value } of await catalogue.#networkRecords.list()) catalogue.#show(value);
+    for (const { value } of await catalogue.#endpointRecords.list()) catalogue.reserve(value);
+    return catalogue;
+  }
+
+  networks(): readonly Network[] {
+    return [...this.#networks.values()].map((record) => record.network);
+  }
+
+  network(id: string): Network | undefined {
+    return this.#networks.get(id)?.network;
+  }
+
+  named(name: string): readonly Network[] {
+    return [...(this.#byName.get(name)?.values() ?? [])];
+  }
+
+  record(id: string): NetworkRecord | undefined {
+    return this.#networks.get(id);
+  }
+
+  records(): readonly NetworkRecord[] {
+    return [...this.#networks.values()];
+  }
+
+  async putNetwork(record: NetworkRecord): Promise<void> {
+    await this.#commit([this.#networkRecords.putChange(record.network.id, record)]);
+    this.#show(record);
+    this.networkChanges.emit();
+  }
+
+  #show(record: NetworkRecord): void {
+    const { network } = record;
+    this.#hide(network.id);
+    this.#networks.set(network.id, record);
+    this.#byName.getOrInsertComputed(network.spec.name, () => new Map()).set(network.id, network);
+  }
+
+  #hide(id: string): void {
+    const name = this.#networks.get(id)?.network.spec.name;
+    if (name !== undefined) leaveGroup(this.#byName, name, id);
+    this.#networks.delete(id);
+    if (!this.#byNetwork.has(id)) this.#taken.delete(id);
+  }
+
+  /** Deletes a network's record. `more` is written in the same commit. */
+  async deleteNetwork(id: string, more: readonly Change[] = []): Promise<void> {
+    await this.#commit([this.#networkRecords.deleteChange(id), ...more]);
+    this.#hide(id);
+    this.networkChanges.emit();
+  }
+
+  endpoint(id: string): Endpoint | undefined {
+    return this.#endpoints.get(id);
+  }
+
+  endpoints(): readonly Endpoint[] {
+    return [...this.#endpoints.values()];
+  }
+
+  endpointsOn(networkId: string): readonly Endpoint[] {
+    return [...(this.#byNetwork.get(networkId)?.values() ?? [])];
+  }
+
+  endpointsOf(sandboxId: string): readonly Endpoint[] {
+    return [...(this.#bySandbox.get(sandboxId)?.values() ?? [])];
+  }
+
+  /** The addresses of the network's endpoints, kept up to date. */
+  takenOn(networkId: string): TakenAddresses {
+    return this.#taken.getOrInsertComputed(networkId, () => new TakenAddresses());
+  }
+
+  /** Takes an endpoint's addresses, in memory. */
+  reserve(endpoint: Endpoint): void {
+    const before = this.#endpoints.get(endpoint.id);
+    this.takenOn(endpoint.networkId).add(endpoint);
+    if (before !== undefined) this.takenOn(before.networkId).delete(before);
+    this.#endpoints.set(endpoint.id, endpoint);
+    this.#byNetwork.getOrInsertComputed(endpoint.networkId, () => new Map()).set(endpoint.id, endpoint);
+    this.#bySandbox.getOrInsertComputed(endpoint.sandboxId, () => new Map()).set(endpoint.id, endpoint);
+  }
+
+  /** Gives an endpoint's addresses back, in memory. */
+  forget(endpoint: Endpoint): void {
+    const known = this.#endpoints.get(endpoint.id);
+    if (known !== undefined) this.takenOn(known.networkId).delete(known);
+    this.#endpoints.delete(endpoint.id);
+    leaveGroup(this.#byNetwork, endpoint.networkId, endpoint.id);
+    leaveGroup(this.#bySandbox, endpoint.sandboxId, endpoint.id);
+  }
+
+  /** Writes endpoints that are reserved or changed, in one commit. */
+  async saveEndpoints(endpoints: readonly Endpoint[]): Promise<void> {
+    if (endpoints.length === 0) return;
+    for (const endpoint of endpoints) {
+      this.reserve(endpoint);
+      this.#stale.delete(endpoint.id);
+    }
+    await this.#commit(endpoints.map((endpoint) => this.#endpointRecords.putChange(endpoint.id, endpoint)));
+  }
+
+  /**
+   * Deletes endpoints. Their addresses are free once this resolves. Unknown endpoints are fine. Containers also end
+   * while the disk is full, so this only fails if `more` cannot be written.
+   */
+  async deleteEndpoints(endpoints: readonly Endpoint[], more: readonly Change[] = []): Promise<void> {
+    if (endpoints.length === 0) return;
+    for (const { id } of endpoints) this.#stale.delete(id);
+    try {
+      await this.#commit([...endpoints.map(({ id }) => this.#endpointRecords.deleteChange(id)), ...more]);
+    } catch (error) {
+      if (more.length > 0) throw error;
+      for (const { id } of endpoints) this.#stale.add(id);
+    }
+    for (const endpoint of endpoints) this.forget(endpoint);
+  }
+
+  /** Stale records go with every commit, so that the disk never has an address twice. */
+  async #commit(changes: readonly Change[]): Promise<void> {
+    const stale = [...this.#stale];
+    await this.#store.commit([...stale.map((id) => this.#endpointRecords.deleteChange(id)), ...changes]);
+    for (const id of stale) this.#stale.delete(id);
+  }
+}
