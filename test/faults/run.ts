@@ -200,7 +200,7 @@ async function play(lab: TestLab): Promise<void> {
   using usage = new UsageLog(lab, `${logs}/usage.tsv`);
   const workload = { flows, kept, image, project, proxies, backups, monitoring, checks };
   const end = performance.now() + minutes * 60_000;
-  for (let seed = firstSeed; performance.now() < end; seed++) {
+  for (let seed = firstSeed; seed === firstSeed || performance.now() < end; seed++) {
     const { violations, failures } = await round(lab, workload, seed);
     tell(`all promises hold after the round with seed ${seed}`, [...violations, ...failures]);
     if (violations.length > 0) return;
