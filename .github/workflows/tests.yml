@@ -34,7 +34,7 @@ jobs:
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request')
           && '["first --strict"]'
           || '["all --strict --shard 1/2", "all --strict --shard 2/2", "kernel --strict",
-          "mutation", "faults --minutes 20", "simulated-faults --minutes 20", "fuzz --minutes 20"]') }}
+          "mutation", "search --minutes 120", "faults --minutes 20", "simulated-faults --minutes 20", "fuzz --minutes 20"]') }}
     steps:
       - run: apt-get update && apt-get install -y git ca-certificates && git config --system safe.directory '*'
       - uses: actions/checkout@v7

@@ -109,6 +109,21 @@ export function chooseTests(home: string, words: readonly string[]): Selection |
   return { kind: kindOf(wanted), parts, leftOut: [...emulated.difference(chosen)] };
 }
 
+/**
+ * The tests that take their seeds from base/testing-search.ts, each as a part of its own. With `words`, only those that
+ * have one of them in their path.
+ * @returns the parts, or the reason why there are none
+ */
+export function chooseSearches(home: string, words: readonly string[]): readonly Part[] | string {
+  const seeded = dependentsOf(readImports(home), ["src/lib/base/testing-search.ts"]);
+  const searches = allFiles(home).filter((file) => seeded.has(file) && !isEmulated(file));
+  const unknown = words.find((word) => !searches.some((file) => file.includes(word)));
+  if (unknown !== undefined) return `no search has "${unknown}" in its path. The searches are:\n${searches.join("\n")}`;
+  return searches
+    .filter((file) => words.length === 0 || words.some((word) => file.includes(word)))
+    .map((file) => ({ name: partOf(file), files: [file] }));
+}
+
 function kindOf(words: readonly string[]): Selection["kind"] {
   if (words.some((word) => longSuites.includes(word))) return "long-suite";
   return words.some((word) => known.includes(word)) ? "suite" : "files";

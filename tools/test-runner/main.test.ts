@@ -40,8 +40,8 @@ function openRepository(bodies: Readonly<Record<string, string>>) {
   const env = { PATH: process.env["PATH"], NODE_COMPILE_CACHE: `${world.path}/cache`, WORLD: world.path };
   const commit = "git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm first";
   execFileSync("sh", ["-ec", commit], { cwd, env, stdio: "pipe" });
-  const run = (words: string, more = {}) => {
-    const script = `RUNNER=$$ exec "$0" tools/test-runner/main.ts ${words} 2>&1`;
+  const start = (program: string, words: string, more = {}) => {
+    const script = `RUNNER=$$ exec "$0" tools/test-runner/${program} ${words} 2>&1`;
     const { status, stdout } = spawnSync("sh", ["-c", script, process.execPath], {
       cwd,
       env: { ...env, ...more },
@@ -49,11 +49,13 @@ function openRepository(bodies: Readonly<Record<string, string>>) {
     });
     return { status, stdout, finished: stdout.match(/(?<=^(ok|failed) +)\S+(?=: \d+ of)/gm) ?? [] };
   };
+  const run = (words: string, more = {}) => start("main.ts", words, more);
+  const search = (words: string) => start("search.ts", words);
   const runAtTerminal = (words: string) => {
     const script = `${process.execPath} tools/test-runner/main.ts ${words}`;
     return spawnSync("script", ["--quiet", "--command", script, "/dev/null"], { cwd, env, encoding: "utf8" }).stdout;
   };
-  return { ...world, cwd, run, runAtTerminal };
+  return { ...world, cwd, run, search, runAtTerminal };
 }
 
 test("a killed suite continues on the same source only, and the status says what is left", needsProgram("git"), () => {
@@ -104,7 +106,8 @@ test(
   "the status names skipped tests and a single test's failure, and the next run repeats them",
   needsProgram("git"),
   () => {
-    using repository = openRepository({ [a]: "t.skip();", [b]: "if (process.env.FAIL) throw new Error();" });
+    const oneSkipped = 'return t.test("inner", { skip: true });';
+    using repository = openRepository({ [a]: oneSkipped, [b]: "if (process.env.FAIL) throw new Error();" });
     const { run } = repository;
     assert.equal(run("installed").status, 0);
     assert.match(run("installed kernal --status").stdout, /^weft test: "kernal" is neither/);
@@ -113,6 +116,33 @@ test(
     assert.deepEqual(run("installed").finished, [a, b]);
   },
 );
+
+test("a file whose tests were all skipped has not passed", needsProgram("git"), () => {
+  using repository = openRepository({ [a]: "t.skip();", [b]: "" });
+  repository.run("installed");
+  const { status, stdout } = repository.run("installed --status");
+  assert.equal(status, 1);
+  assert.deepEqual(stdout.match(/^skipped.*/gm), [`skipped  ${a} (all 1)`]);
+  assert.match(stdout, /^== 1 of 2 files have passed/m);
+});
+
+test("a search gives new seeds to the generated tests, and says how to repeat a failure", needsProgram("git"), () => {
+  using repository = openRepository({ [b]: "" });
+  const search = `
+    import test from "node:test";
+    import { seedsOf } from "../../src/lib/base/testing-search.ts";
+    for (const seed of seedsOf({ sample: 2, round: 3, found: [40] }))
+      test(\`seed \${seed}\`, () => { if (seed === 10_009) throw new Error("the fault"); });`;
+  writeFileSync(`${repository.cwd}/${a}`, search);
+  assert.deepEqual(repository.run(a).stdout.match(/seed \d+/g), ["seed 1", "seed 2", "seed 40"]);
+
+  const { status, stdout, finished } = repository.search("--seed 7 --minutes 5");
+  assert.deepEqual(finished, [a, a]);
+  assert.match(stdout, /^not-ok {2}to repeat it: SEED=10007 \.\/weft test test\/installed\/a\.test\.ts$/m);
+  assert.match(stdout, /\n5 passed, 1 failed, 0 skipped\n$/);
+  assert.equal(status, 1);
+  assert.match(repository.search("b.test").stdout, /no search has "b.test" in its path/);
+});
 
 test(
   "a log has a line for each file, and only a path or --verbose gives one for each test",

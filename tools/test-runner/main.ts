@@ -4,6 +4,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf } from "../../src/lib/base/errors.ts";
 import { git } from "../git.ts";
 import { chooseTests, filterParts, needsHosts, type Part, type Selection, shardOf } from "./choose.ts";
+import { budgetLines, cpuBudgets } from "./cpu-budgets.ts";
 import { type Display, logDisplay, progressDisplay, verboseDisplay } from "./display.ts";
 import { noteChosen, notePassed } from "./failed-files.ts";
 import { Failures } from "./failures.ts";
@@ -38,6 +39,14 @@ function printStatus(parts: readonly Part[]): boolean {
   const results = readResults(home, source);
   for (const line of statusLines(filesOf(parts), source, results)) print(line);
   return filesOf(parts).every((file) => hasPassedOn(source, results.get(file)));
+}
+
+function printBudgets(results: readonly FileResult[]): void {
+  const suites = cpuBudgets.flatMap((budget) => {
+    const selection = chooseTests(home, [budget.suite]);
+    return typeof selection === "string" ? [] : { ...budget, parts: selection.parts };
+  });
+  for (const line of budgetLines(suites, results)) print(line);
 }
 
 function openDisplay({ kind }: Selection, { verbose }: Options, fileCount: number): Display {
@@ -120,6 +129,7 @@ async function main(args: readonly string[]): Promise<boolean> {
   const results = [...(await runAndRecord(parts.filter(canRun), selection, options))];
   if (reportCoverage !== undefined) print(`\n== coverage\n${reportCoverage()}`);
   if (results.length > 0 && !isAtTerminal) for (const line of costLines(results)) print(line);
+  if (selection.kind !== "files" && testName === undefined) printBudgets(results);
   const withoutLab = filesOf(parts.filter((part) => !canRun(part)));
   if (options.strict) noteChosen(home, withoutLab);
   const outcome = options.strict ? "failed" : "skipped";

@@ -47,6 +47,7 @@ function parseLine(line: string): readonly RecordedResult[] {
   }
 }
 
+/** A file whose tests were all skipped has shown nothing. */
 export function hasPassedOn({ digest }: Source, result: RecordedResult | undefined): result is RecordedResult {
-  return result?.digest === digest && result.failed === 0 && result.passed + result.skipped > 0;
+  return result?.digest === digest && result.failed === 0 && result.passed > 0;
 }

@@ -31,6 +31,7 @@ function needsOf(parts: readonly Part[], { canRunLabs }: Machine): readonly stri
 
 /** The same for the words that start a program of their own (src/clients/cli/scripts.ts). */
 const needsOfPrograms: ReadonlyMap<string, readonly string[]> = new Map([
+  ["search", ["labs", "first_tests", "all_tests", "installed_tests", "installed_apps"]],
   ["faults", ["labs", "all_tests"]],
   ["soak", ["labs", "all_tests", "soak"]],
   ["simulated-faults", []],

@@ -18,6 +18,11 @@ export function costLines(results: readonly FileResult[]): readonly string[] {
   ];
 }
 
+function outcomeOf({ passed, failed }: FileResult): string {
+  if (failed > 0) return "failed";
+  return passed > 0 ? "passed" : "skipped";
+}
+
 /** Lists the files that have not passed on this source, and those with skipped tests. */
 export function statusLines(
   files: readonly string[],
@@ -26,15 +31,16 @@ export function statusLines(
 ): readonly string[] {
   const open = files.filter((file) => !hasPassedOn(source, results.get(file)));
   const current = files.flatMap((file) => results.get(file) ?? []).filter(({ digest }) => digest === source.digest);
+  const partlySkipped = current.filter(({ file, skipped }) => skipped > 0 && !open.includes(file));
   const describe = (file: string) => {
     const last = results.get(file);
     if (last === undefined || last.passed + last.failed + last.skipped === 0) return `not run  ${file}`;
-    if (last.digest === source.digest) return `failed   ${file}`;
-    return `not run  ${file} (${last.failed === 0 ? "passed" : "failed"} on ${last.commit})`;
+    if (last.digest !== source.digest) return `not run  ${file} (${outcomeOf(last)} on ${last.commit})`;
+    return last.failed > 0 ? `failed   ${file}` : `skipped  ${file} (all ${last.skipped})`;
   };
   return [
     ...open.map(describe),
-    ...current.filter(({ skipped }) => skipped > 0).map(({ file, skipped }) => `skipped  ${file} (${skipped})`),
+    ...partlySkipped.map(({ file, skipped }) => `skipped  ${file} (${skipped})`),
     ...(current.length === 0 ? [] : costLines(current)),
     `== ${files.length - open.length} of ${files.length} files have passed on ${source.commit}; the tests that ran: ${totalsLine(current)}`,
   ];

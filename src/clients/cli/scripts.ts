@@ -50,6 +50,16 @@ export const scriptCommands: readonly Command[] = [
     },
   },
   {
+    name: "test search",
+    summary: "Give new seeds to the tests that generate their cases, such as the histories beside dockerd",
+    details:
+      "The other suites have a short fixed sample of each. The searches take turns, and a round that has begun is finished.",
+    takes: [{ name: "PATH", about: "only the searches with this in their path", isOptional: true, isRepeated: true }],
+    options: { seed, minutes: minutes(30) },
+    example: "weft test search --minutes 20 network",
+    run: (given) => runScript("tools/test-runner/search.ts", [...flagsOf(given, "seed", "minutes"), ...given.words]),
+  },
+  {
     name: "test faults",
     summary: "Inject many faults into a swarm at once, and check that nothing is lost",
     details: "The same seed gives the same faults at the same moments.",
