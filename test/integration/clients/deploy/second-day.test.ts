@@ -159,10 +159,10 @@ test("the second day of a project", { timeout: 1_800_000 }, async (t) => {
       await project.define({ db, web: web({ ...crashing, image: undefined }) }, rest);
       await project.fails(/nothing was rolled back/, "--no-rollback");
       const broken = await imageOfWeb();
+      for (const host of [1, 2]) assert.ok(await hasImage(host, broken));
       assert.match(await ok("releases"), /^6 +incomplete .*\n5 +current/m);
       await ok("rollback");
       assert.equal(await state(), "1\nkey 1\nrow");
-      assert.ok(await hasImage(2, broken));
 
       // The release that came back has the rule of the test before.
       await version("3");
