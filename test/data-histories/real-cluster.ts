@@ -1,10 +1,13 @@
-// Three real hosts with SQLite, driven by `docker` and `weft` alone. With WEFTD_PROGRAM they can run another release.
+// Three real hosts with SQLite, changed by `docker` and `weft` alone. With WEFTD_PROGRAM they can run another release.
 
+import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { DatabaseSync } from "node:sqlite";
+import * as z from "zod";
 import { assertNever } from "../../src/lib/base/errors.ts";
 import { formSwarm } from "../support/app-image.ts";
+import { callDocker } from "../support/call-docker.ts";
 import { openProject } from "../support/deploy.ts";
 import { weft } from "../support/doctor.ts";
 import { weftOn } from "../support/edge.ts";
@@ -30,6 +33,22 @@ const insertion = (row: number) => `create table if not exists rows(n); insert i
 /** A task may wait for its volume for ever. */
 const limit = ["--timeout", "30s"];
 
+/** A swarm that has not changed for so long has noticed the last step. */
+const restMs = 700;
+
+const nodeList = z.array(
+  z.object({ Description: z.object({ Hostname: z.string() }).partial(), Status: z.object({ State: z.string() }) }),
+);
+const serviceList = z.array(
+  z.object({
+    Spec: z.object({ Name: z.string(), Mode: z.object({ Replicated: z.object({ Replicas: z.number() }).optional() }) }),
+  }),
+);
+const taskList = z.array(
+  z.object({ ID: z.string(), Status: z.object({ State: z.string(), Err: z.string().default("") }) }),
+);
+const containerList = z.array(z.object({ Names: z.tuple([z.string()]) }));
+
 export class RealCluster implements Cluster {
   readonly cutOff = new Set<number>();
   readonly outside = new Set<number>();
@@ -54,10 +73,11 @@ export class RealCluster implements Cluster {
 
   async settle(): Promise<void> {
     let before: string | undefined;
+    let sinceMs = 0;
     const isStable = async () => {
-      const [last, now] = [before, await this.#stateAtRest()];
-      before = now;
-      return now !== undefined && now === last;
+      const now = await this.#stateAtRest();
+      if (now !== before) [before, sinceMs] = [now, performance.now()];
+      return now !== undefined && performance.now() - sinceMs >= restMs;
     };
     await eventually("the swarm is at rest", isStable, { timeoutMs: 300_000 });
   }
@@ -237,26 +257,50 @@ export class RealCluster implements Cluster {
 
   /** Undefined while nodes, tasks or volumes are about to change. */
   async #stateAtRest(): Promise<string | undefined> {
-    const { stdout: nodes } = await this.#lab.docker(1, "node", "ls", "--format", "{{.Hostname}} {{.Status}}");
     const members = hosts.filter((host) => !this.cutOff.has(host) && !this.outside.has(host));
-    if (!hosts.every((host) => nodes.includes(`host${host} ${members.includes(host) ? "Ready" : "Down"}`)))
-      return undefined;
+    if (!(await this.#areOnlyReady(members))) return undefined;
+
     const [name, replicas] = await this.#listed();
-    const task = replicas > 0 ? await this.#wantedTasks(name, "{{.Name}}.{{.ID}} {{.CurrentState}}|{{.Error}}") : "";
+    const filters = encodeURIComponent(JSON.stringify({ service: [name], "desired-state": ["running", "ready"] }));
+    const tasks = replicas > 0 ? taskList.parse(await this.#get(1, `/tasks?filters=${filters}`)) : [];
     const running = (await Promise.all(members.map((host) => this.#containers(host)))).flat();
-    const isWaiting = replicas === 0 || /(Pending|Rejected).*\|(?!.*(previous task|the move))./.test(task);
-    const isComplete = running.length === replicas && task.split("\n").length === replicas;
-    if (!(isWaiting || isComplete) || !running.every((one) => task.includes(`${one} Running`))) return undefined;
-    const socket = ["--unix-socket", this.#lab.host(1).socket];
-    const { stdout: volumes } = await command(["curl", "-s", ...socket, "http://localhost/weft/volumes"]);
-    if (/"phase":"(copying|stopped)"/.test(volumes)) return undefined;
+
+    const isBlocked = ({ Status: { State, Err } }: (typeof tasks)[number]) =>
+      ["pending", "rejected"].includes(State) && Err !== "" && !/previous task|the move/.test(Err);
+    const isWanted = (container: string) =>
+      tasks.some(({ ID, Status }) => container.endsWith(`.${ID}`) && Status.State === "running");
+    const isWaiting = replicas === 0 || tasks.some(isBlocked);
+    const isComplete = running.length === replicas && tasks.length === replicas;
+    if (!(isWaiting || isComplete) || !running.every(isWanted)) return undefined;
+
+    const volumes = await this.#get(1, "/weft/volumes");
+    if (/"phase":"(copying|stopped)"/.test(JSON.stringify(volumes))) return undefined;
     return JSON.stringify([running, this.#directories()]);
   }
 
+  async #areOnlyReady(members: readonly number[]): Promise<boolean> {
+    const { status, body } = await callDocker(this.#lab.host(1), "GET", "/nodes");
+    // A manager that has just booted refuses the call.
+    if (status !== 200) return false;
+
+    const states = nodeList.parse(body).map(({ Description, Status }) => `${Description.Hostname} ${Status.State}`);
+    return hosts.every((host) => states.includes(`host${host} ${members.includes(host) ? "ready" : "down"}`));
+  }
+
+  /** The database's service. Without one, the name is empty. */
   async #listed(): Promise<readonly [name: string, replicas: number]> {
-    const lines = await this.#lab.ok(1, "service", "ls", "--format", "{{.Name}} {{.Replicas}}");
-    const line = lines.split("\n").find((one) => !one.startsWith("shop_web ")) ?? "";
-    return [line.split(" ")[0] ?? "", Number(line.at(-1) ?? 0)];
+    const specs = serviceList.parse(await this.#get(1, "/services")).map(({ Spec }) => Spec);
+    const [first] = specs
+      .filter(({ Name, Mode }) => Name !== "shop_web" && Mode.Replicated !== undefined)
+      .sort((one, other) => one.Name.localeCompare(other.Name));
+    return [first?.Name ?? "", first?.Mode.Replicated?.Replicas ?? 0];
+  }
+
+  /** The swarm is polled through the API, because a `docker` process for each question would keep a processor busy. */
+  async #get(host: number, path: string): Promise<unknown> {
+    const { status, body } = await callDocker(this.#lab.host(host), "GET", path);
+    assert.equal(status, 200, `GET ${path} on host ${host}: ${JSON.stringify(body)}`);
+    return body;
   }
 
   #wantedTasks(service: string, format: string): Promise<string> {
@@ -265,7 +309,7 @@ export class RealCluster implements Cluster {
   }
 
   async #containers(host: number): Promise<readonly string[]> {
-    return (await this.#lab.ok(host, "ps", "--format", "{{.Names}}")).split("\n").filter((name) => name !== "");
+    return containerList.parse(await this.#get(host, "/containers/json")).map(({ Names: [name] }) => name.slice(1));
   }
 
   #directories() {

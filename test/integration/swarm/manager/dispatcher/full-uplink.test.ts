@@ -1,11 +1,13 @@
-// A backup fills a worker's uplink of 2 Mbit/s, so that its packets wait for up to 4 s. `MINUTES=10` runs it for longer.
+// A backup fills a worker's uplink of 2 Mbit/s, so that its packets wait for up to 4 s.
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { searchOf } from "../../../../../src/lib/base/testing-search.ts";
 import { must, swarmReport } from "../../../../support/doctor.ts";
 import { command, eventually, restart, type TestLab, withLab } from "../../../../support/lab.ts";
 
-const minutes = Number(process.env["MINUTES"] ?? 1.5);
+const { count: fullSeconds } = searchOf({ sample: 90, round: 300 });
 const bytesPerSecond = 250_000;
 
 async function queuedSeconds(lab: TestLab): Promise<number> {
@@ -46,7 +48,7 @@ async function runBackup(t: TestContext, lab: TestLab): Promise<void> {
 
   await t.test("it stays ready, and keeps its task", async (part) => {
     const samples: { readonly status: string; readonly named: number; readonly queuedS: number }[] = [];
-    for (const end = performance.now() + minutes * 60_000; performance.now() < end; await sleep(2000)) {
+    for (const end = performance.now() + fullSeconds * 1000; performance.now() < end; await sleep(2000)) {
       samples.push({ status: await status(), named: await namedTasks(), queuedS: await queuedSeconds(lab) });
     }
     const queued = samples.map(({ queuedS }) => queuedS).sort((a, b) => a - b);

@@ -1,11 +1,13 @@
 // Tests five managers that are killed, frozen and powered off under a steady flow of changes: nothing acknowledged is
-// lost, and no task starts twice. ROUNDS=50 SEED=7 does this more often.
+// lost, and no task starts twice. The sample has each harm once, and a search has further rounds.
+
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startHost } from "../../../../../src/clients/lab/mod.ts";
 import { type Random, seededRandom, shuffled } from "../../../../../src/lib/base/random.ts";
+import { searchOf } from "../../../../../src/lib/base/testing-search.ts";
 import { weftdIn } from "../../../../../src/lib/base/weftd-process.ts";
 import "../../../../support/etcd.ts";
 import { callDocker } from "../../../../support/call-docker.ts";
@@ -13,8 +15,7 @@ import { eventually, type TestLab, withLab } from "../../../../support/lab.ts";
 import { votersOf } from "../../../../support/managers.ts";
 
 const all = [1, 2, 3, 4, 5] as const;
-const rounds = Number(process.env["ROUNDS"] ?? 5);
-const seed = Number(process.env["SEED"] ?? 1);
+const { seed, count: rounds } = searchOf({ sample: 5, round: 15 });
 
 const namesIn = (body: unknown) =>
   (body as readonly { readonly Spec: { readonly Name: string } }[]).map((one) => one.Spec.Name);
@@ -50,7 +51,7 @@ class Users implements AsyncDisposable {
     for (let turn = 0; !this.#isOver; turn++) {
       const change = [this.#addConfig, this.#addService, this.#countUp][turn % 3];
       if ((await change?.call(this, host, `${host}-${turn}`)) === true) this.#lastMs = performance.now();
-      await sleep(300);
+      await sleep(1000);
     }
   }
 

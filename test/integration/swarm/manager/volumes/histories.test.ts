@@ -1,6 +1,8 @@
-// `HISTORIES=n` and `SEED=n` in the environment choose more and other generated histories.
+// The histories of test/data-histories on real hosts. simulation/data-histories generates many more.
+
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { searchOf } from "../../../../../src/lib/base/testing-search.ts";
 import { History } from "../../../../data-histories/history.ts";
 import { knownHistories, projectHistory, sharingHistory } from "../../../../data-histories/known-histories.ts";
 import { RealCluster } from "../../../../data-histories/real-cluster.ts";
@@ -26,10 +28,7 @@ test("SQLite keeps its rows through one-off containers and rollbacks", { timeout
 
 test("replicas keep the rows of a shared volume", { timeout: 1_800_000 }, () => play(sharingHistory));
 
-const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 1), Number(process.env["SEED"] ?? 1)];
-const generated = await fc.sample(fc.noBias(histories(25)), { numRuns, seed });
-for (const [index, steps] of generated.entries()) {
-  test(`SQLite keeps its rows through generated history ${index + 1} (SEED=${seed})`, { timeout: 1_800_000 }, () =>
-    play(steps),
-  );
-}
+const { seed, count: maxSteps } = searchOf({ sample: 6, round: 25 });
+const [generated = []] = await fc.sample(fc.noBias(histories(maxSteps)), { numRuns: 1, seed });
+
+test(`SQLite keeps its rows through a generated history (SEED=${seed})`, { timeout: 1_800_000 }, () => play(generated));

@@ -1,15 +1,16 @@
 // Bad versions of published services with default settings, through the docker command. The oracle is what a visitor gets.
 // A version that does not listen fails after two minutes, so all services are updated side by side.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Random, seededRandom } from "../../../../../src/lib/base/random.ts";
+import { seedsOf } from "../../../../../src/lib/base/testing-search.ts";
 import { formSwarm } from "../../../../support/app-image.ts";
 import { weft } from "../../../../support/doctor.ts";
 import { labels, requestFrom, untilProxiesRun, weft as weftOn } from "../../../../support/http-routing.ts";
 import { command, eventually, restart, type TestLab, withLab } from "../../../../support/lab.ts";
 
-const histories = Number(process.env["HISTORIES"] ?? 2);
-const firstSeed = Number(process.env["SEED"] ?? 1);
+const seeds = seedsOf({ sample: 1, round: 4 });
 
 const program =
   'sleep "$DELAY"; [ "$ADDRESS" != crash ] || exit 1; echo "$VERSION" >/tmp/index.html; exec httpd -f -p "$ADDRESS" -h /tmp';
@@ -186,7 +187,6 @@ test("no update ends the last task that works", { timeout: 1_800_000, concurrenc
     );
 
     await t.test("nor does a generated history, while the manager restarts and a worker is lost", async () => {
-      const seeds = Array.from({ length: histories }, (_, index) => firstSeed + index);
       const sites = await Promise.all(
         seeds.map(async (seed, index) => {
           const [name, random] = [`seed${seed}x`, seededRandom(seed)];

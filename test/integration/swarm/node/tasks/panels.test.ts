@@ -1,5 +1,6 @@
 // Deploys an application that starts slowly and has no health check as CapRover and Dokploy do, behind nginx and Traefik.
 // With WEFT_ASK_DOCKERD=1, dockerd gets twenty deployments too, for bench/README.md.
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -10,6 +11,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
 import { cacheDirectory, home } from "../../../../../src/lib/base/installation.ts";
+import { searchOf } from "../../../../../src/lib/base/testing-search.ts";
 import { connect } from "../../../../panels/dockerode.ts";
 import { baseImage, capRover, dokploy, type Engine, type Panel, traefikPath } from "../../../../panels/panels.ts";
 import { formSwarm } from "../../../../support/app-image.ts";
@@ -19,6 +21,8 @@ import { must } from "../../../../support/doctor.ts";
 import { command, eventually, withLab } from "../../../../support/lab.ts";
 
 const panels = [capRover, dokploy];
+/** The number of deployments by each panel. */
+const { count } = searchOf({ sample: 3, round: 20 });
 const skip = !existsSync(traefikPath) && "it needs traefik, which micromamba installs";
 
 interface Host extends Engine {
@@ -76,7 +80,7 @@ test("panels deploy without a failed request", { skip }, async (t) => {
     await importBaseImage((...args) => lab.ok(1, ...args));
     for (const panel of panels) await panel.install(host);
 
-    const failures = await Promise.all(panels.map((one) => failuresOf(t, one, { ...host, count: 20 })));
+    const failures = await Promise.all(panels.map((one) => failuresOf(t, one, { ...host, count })));
     assert.deepEqual(failures, [[], []]);
   });
 });
