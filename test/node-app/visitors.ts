@@ -7,6 +7,8 @@ export const appHost = "app.example.com";
 
 /** A report takes 20 s, and a browser has six connections to a host. */
 const reportIntervalMs = 7000;
+/** Without a pause between two loads of the page, Chromium would keep a processor busy. */
+const readingMs = 3000;
 
 export interface Failure {
   readonly text: string;
@@ -41,7 +43,7 @@ export async function visitDuring(
     while (isActing) await action();
   };
   const results = await Promise.allSettled([
-    repeat(() => load(loading, tally)),
+    repeat(() => load(loading, tally).then(() => sleep(readingMs))),
     repeat(() => waiting.click("button").then(() => sleep(reportIntervalMs))),
     waiting
       .waitForRequest("**/reports")

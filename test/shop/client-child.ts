@@ -4,9 +4,7 @@ import { request as secureRequest } from "node:https";
 import { text } from "node:stream/consumers";
 import type { Reply, Request } from "./client.ts";
 
-const timeoutMs = 60_000;
-
-function send({ url, host, body }: Request): Promise<Reply> {
+function send({ url, host, body, timeoutMs = 60_000 }: Request): Promise<Reply> {
   const options = {
     method: body === undefined ? "GET" : "POST",
     headers: { host },

@@ -7,6 +7,8 @@ export interface Request {
   readonly host: string;
   /** With a body it is a POST. */
   readonly body?: string | undefined;
+  /** The client gives up after this time, or after a minute. */
+  readonly timeoutMs?: number;
 }
 
 export interface Reply {

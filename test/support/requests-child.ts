@@ -1,13 +1,12 @@
-// A client's load, run inside a namespace: `requests-child.ts CONCURRENCY URL...`. Every request asks 127.0.0.11 for
+// A client's load, run inside a namespace: `requests-child.ts CONCURRENCY PAUSE_MS URL...`. Every request asks 127.0.0.11 for
 // the host name, and has a connection of its own. Prints an empty line for each request that has ended. Runs until its
 // input ends, then prints a summary on its last line.
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { addressesOf } from "./dns-client.ts";
 
-const [concurrency = "8", ...urls] = process.argv.slice(2);
+const [concurrency = "8", pauseMs = "10", ...urls] = process.argv.slice(2);
 const timeoutMs = 20_000;
-const pauseMs = 10;
 
 const report = {
   answered: 0,
@@ -86,7 +85,7 @@ async function client(first: number): Promise<void> {
     }
     report.slowestMs = Math.max(report.slowestMs, Math.round(performance.now() - beginMs));
     process.stdout.write("\n");
-    await sleep(pauseMs);
+    await sleep(Number(pauseMs));
   }
 }
 

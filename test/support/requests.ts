@@ -21,19 +21,33 @@ export interface RequestReport {
   readonly bodies: Readonly<Record<string, number>>;
 }
 
+type Act = (more: (count: number) => Promise<unknown>) => Promise<unknown>;
+
+interface Load {
+  readonly from: string;
+  readonly urls: readonly string[];
+  readonly concurrency: number;
+  /** Each client waits for so long after each response. */
+  readonly pauseMs: number;
+}
+
 /**
  * Sends requests from inside a network namespace (a path below /proc or /run/netns) while `act` runs. `more` waits
  * until this many more requests have ended, successful or not. The container's own resolver resolves a host name in a
  * URL for every request. Several URLs take turns.
  */
-export async function underLoad(
-  from: string,
-  urls: readonly string[],
-  act: (more: (count: number) => Promise<unknown>) => Promise<unknown>,
-  concurrency = 8,
-): Promise<RequestReport> {
+export function underLoad(from: string, urls: readonly string[], act: Act, concurrency = 8): Promise<RequestReport> {
+  return sendDuring(act, { from, urls, concurrency, pauseMs: 10 });
+}
+
+/** Like `underLoad` with about twenty requests a second, for an action that takes minutes. */
+export function underLightLoad(from: string, urls: readonly string[], act: Act): Promise<RequestReport> {
+  return sendDuring(act, { from, urls, concurrency: 1, pauseMs: 40 });
+}
+
+async function sendDuring(act: Act, { from, urls, concurrency, pauseMs }: Load): Promise<RequestReport> {
   const script = fileURLToPath(new URL("requests-child.ts", import.meta.url));
-  const words = [`--net=${from}`, process.execPath, script, String(concurrency), ...urls];
+  const words = [`--net=${from}`, process.execPath, script, String(concurrency), String(pauseMs), ...urls];
   const child = spawn("nsenter", words, { stdio: ["pipe", "pipe", "inherit"] });
   let last = "";
   let ended = 0;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { SwarmBackupsStatus } from "../../../src/server/api/mod.ts";
+import { callDocker } from "../../support/call-docker.ts";
 import { eventually } from "../../support/lab.ts";
 import { runPrinted } from "../../support/remedies.ts";
 import type { Step } from "../scenario.ts";
@@ -20,9 +21,9 @@ export const step: Step = {
     );
     const deployedMs = Math.max(...configs.map(({ UpdatedAt }) => Date.parse(UpdatedAt)));
     const isSaved = async () => {
-      const { volumes, records }: SwarmBackupsStatus = JSON.parse(
-        (await shop.tryWeft("backups", "status", "--json")).stdout,
-      );
+      const { status: code, body } = await callDocker(lab.host(shop.manager), "GET", "/weft/backups");
+      if (code !== 200) return false;
+      const { volumes, records } = body as SwarmBackupsStatus;
       return [records, ...volumes.map(({ status }) => status)].every(
         ({ savedAt }) => Date.parse(savedAt ?? "") >= deployedMs,
       );

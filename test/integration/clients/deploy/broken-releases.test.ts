@@ -1,10 +1,13 @@
 // Releases whose tasks start well. simulation/releases has the other combinations.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { openClient } from "../../../shop/client.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { healthcheck, openProject } from "../../../support/deploy.ts";
 import { weft } from "../../../support/doctor.ts";
-import { weftOk } from "../../../support/edge.ts";
+import { lan, weftOk } from "../../../support/edge.ts";
 import { requestFrom } from "../../../support/http-routing.ts";
 import { eventually, succeeds, type TestLab, withLab } from "../../../support/lab.ts";
 
@@ -36,14 +39,15 @@ function services({ NAME = "good", STATUS = 200, FORM = "200", web = forever, wo
 function startVisitors(lab: TestLab, path = "/") {
   const url = `http://${lab.host(1).address}${path}`;
   const visits: { readonly atMs: number; readonly response: string }[] = [];
-  const visit = async (options: readonly string[]) => {
+  const client = openClient(lan(lab));
+  const visit = async (isPost: boolean) => {
     const atMs = performance.now();
-    const response = await requestFrom(lab, url, "a.example", ...options);
-    visits.push({ atMs, response });
+    const { body } = await client.send({ url, host: "a.example", ...(isPost && { body: "", timeoutMs: 10_000 }) });
+    visits.push({ atMs, response: body });
   };
 
   const requests: Promise<void>[] = [];
-  const timer = setInterval(() => requests.push(visit(requests.length % 4 === 0 ? ["-m", "10", "-d", ""] : [])), 200);
+  const timer = setInterval(() => requests.push(visit(requests.length % 4 === 0)), 200);
 
   return {
     /** Waits for so many more responses. */
@@ -59,6 +63,7 @@ function startVisitors(lab: TestLab, path = "/") {
     async [Symbol.asyncDispose]() {
       clearInterval(timer);
       await Promise.all(requests);
+      client[Symbol.dispose]();
     },
   };
 }
@@ -136,17 +141,20 @@ test("a broken release is never a success", { timeout: 1_800_000 }, async (t) =>
         const define = (NAME: string, STATUS = 200) =>
           project.define(services({ NAME, STATUS }, { deploy, ports: ["8080:80"] }));
         const containers = () => lab.ok(1, "ps", "-q", "--filter=name=site_web");
+        await define("blue");
+        await project.deploy();
+        const worker = await lab.ok(1, "ps", "-q", "--filter=name=site_worker");
         const clients = [
           visit,
           () => requestFrom(lab, `http://${lab.host(1).address}:8080/`, "a.example"),
-          async () => (await project.exec("worker", "echo $(curl -s -w '%{http_code}' web)")).trim(),
+          () => lab.ok(1, "exec", worker, "sh", "-c", "echo $(curl -s -w '%{http_code}' web)"),
         ];
         /** Compares the successive responses by route, published port and virtual IP. */
         const expectDuring = async (action: () => Promise<unknown>, expected: readonly string[]) => {
           let isOver = false;
           const visiting = clients.map(async (request) => {
             const responses = [await request()];
-            while (!isOver) responses.push(await request());
+            for (; !isOver; await sleep(250)) responses.push(await request());
             responses.push(await request());
             return responses.filter((one, index) => one !== responses[index - 1]);
           });
@@ -155,8 +163,6 @@ test("a broken release is never a success", { timeout: 1_800_000 }, async (t) =>
           });
           assert.deepEqual(await Promise.all(visiting), [expected, expected, expected]);
         };
-        await define("blue");
-        await project.deploy();
 
         await define("broken", 500);
         await expectDuring(

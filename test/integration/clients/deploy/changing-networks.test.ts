@@ -8,7 +8,7 @@ import { underEchoCalls } from "../../../support/echo-calls.ts";
 import { weftOk } from "../../../support/edge.ts";
 import { echoPort, echoProgram, loadEchoImage } from "../../../support/flows.ts";
 import { eventually, withLab } from "../../../support/lab.ts";
-import { underLoad } from "../../../support/requests.ts";
+import { underLightLoad } from "../../../support/requests.ts";
 
 const deploy = { replicas: 2, update_config: { order: "start-first", monitor: "100ms" } };
 const escaped = (text: string) => text.replaceAll("$", () => "$$");
@@ -59,9 +59,9 @@ test("networks, ports and names change without a failed request", { timeout: 1_8
     const inspect = (network: string, format: string) => lab.ok(1, "network", "inspect", "-f", format, network);
     const subnetsOf = (network: string) => inspect(network, "{{range .IPAM.Config}}{{.Subnet}} {{end}}");
     const withoutFailures = async (part: TestContext, act: () => Promise<unknown>) => {
-      let http: Awaited<ReturnType<typeof underLoad>> | undefined;
+      let http: Awaited<ReturnType<typeof underLightLoad>> | undefined;
       const calls = await underEchoCalls(outside, hosts, async () => {
-        http = await underLoad(outside, urls, (more) => act().then(() => more(10)), 1);
+        http = await underLightLoad(outside, urls, (more) => act().then(() => more(10)));
       });
       part.diagnostic(`${http?.answered} requests by HTTP, and ${calls.count} other calls`);
       assert.deepEqual([http?.failures, calls.failures], [[], []]);

@@ -54,6 +54,10 @@ test("a scheduled job runs the current release, and no deploy starts it", async 
 
     await define("* * * * *", "exit 3");
     await project.deploy();
+    // The first run may be a minute away, and this command costs less than `weft`.
+    await eventually("a task has failed", async () =>
+      (await lab.ok(1, "service", "ps", "--no-trunc", "shop_report")).includes("non-zero exit (3)"),
+    );
     await until("failed");
     assert.match((await project.run(...weft, "doctor")).output, /WEFT613.*non-zero exit \(3\)/s);
     assert.match(await project.deploy(), /^Nothing changes\.$/m);

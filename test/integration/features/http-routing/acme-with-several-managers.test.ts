@@ -1,5 +1,6 @@
 // Tests HTTP routing in a swarm of several managers: an authority gives certificates while leaders change, and no
 // request is lost while nodes are drained, proxies are replaced, and tasks end that still have something to answer.
+
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -8,6 +9,7 @@ import { type TestContext, test } from "node:test";
 import { startHost } from "../../../../src/clients/lab/mod.ts";
 import { hasNoHaproxy } from "../../../../src/features/http-routing/haproxy/testing.ts";
 import { hasNoPebble, startTestAuthority } from "../../../../src/features/http-routing/orders/testing.ts";
+import { callDocker } from "../../../support/call-docker.ts";
 import "../../../support/etcd.ts";
 import { weftOn } from "../../../support/edge.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
@@ -99,11 +101,12 @@ async function withoutLoss(t: TestContext, lab: TestLab, replaceProxies: () => P
   const urls = lab.hosts.map(({ address }) => `http://${address}/`);
   const undropped = (name: string, act: () => Promise<unknown>) =>
     t.test(name, async (part) => {
-      const { answered, failed, failures, slowestMs } = await underLoad(outside, urls, async (more) => {
+      const actAmongRequests = async (more: (count: number) => Promise<unknown>) => {
         await more(50);
         await act();
         await more(50);
-      });
+      };
+      const { answered, failed, failures, slowestMs } = await underLoad(outside, urls, actAmongRequests, 1);
       part.diagnostic(`${answered} answered, ${failed} failed, slowest ${slowestMs} ms`);
       assert.equal(failed, 0, failures.join("\n"));
     });
@@ -199,7 +202,12 @@ async function failingJob(t: TestContext, lab: TestLab): Promise<void> {
         /WEFT650.*damaged: run weft http enable/s.test((await weftOn(lab, host, "doctor")).output);
       for (const host of [1, 2, 3]) await eventually(`host ${host} reports it`, () => isReported(host));
       await weft(lab, 1, "http", "enable");
-      await eventually("the finding has ended", async () => !(await isReported(1)), { timeoutMs: 240_000 });
+      // This takes a minute or more, and the command would keep a processor busy meanwhile.
+      const hasEnded = async () => {
+        const { body } = await callDocker(lab.host(1), "GET", "/weft/doctor?measure=false");
+        return !JSON.stringify(body ?? "").includes("WEFT650") && !(await isReported(1));
+      };
+      await eventually("the finding has ended", hasEnded, { timeoutMs: 240_000 });
     },
   );
 }

@@ -26,8 +26,8 @@ async function startImpostors(lab: TestLab, directory: string): Promise<void> {
   await lab.ok(1, "commit", "--change", `LABEL ${label}`, "--change", "ENTRYPOINT []", "maker", "impostor");
   await lab.ok(1, "run", "-d", "--name", "impostor", "impostor", "sleep", "100000");
   const place = ["--constraint", `node.hostname==${lab.host(1).hostname}`, "--no-resolve-image"];
-  const options = ["--name", "impostors", "--container-label", label, ...place];
-  await lab.ok(1, "service", "create", "--quiet", ...options, "impostor", "sleep", "100000");
+  const options = ["--name", "impostors", "--container-label", label, "--stop-signal=KILL", ...place];
+  await lab.ok(1, "service", "create", "--quiet", "--update-monitor=100ms", ...options, "impostor", "sleep", "100000");
 }
 
 test("services behind one port of every node", { skip: isRoot ? false : "needs root" }, async (t) => {
@@ -142,11 +142,12 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
     const urls = lab.hosts.map(({ address }) => `http://${address}/`);
     const undropped = (name: string, act: () => Promise<unknown>) =>
       t.test(name, async (t) => {
-        const { answered, failed, failures, slowestMs } = await underLoad(outside, urls, async () => {
-          await sleep(1000);
+        const actAmongRequests = async (more: (count: number) => Promise<unknown>) => {
+          await more(30);
           await act();
-          await sleep(1500);
-        });
+          await more(100);
+        };
+        const { answered, failed, failures, slowestMs } = await underLoad(outside, urls, actAmongRequests, 1);
         t.diagnostic(`${answered} answered, ${failed} failed, slowest ${slowestMs} ms`);
         assert.equal(failed, 0, failed === 0 ? "" : [...failures, await whatHappened()].join("\n"));
         assert.ok(answered > 20, "there was load");
@@ -187,6 +188,8 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
       await create("old", "old", ...onManager, ...labels("hosts=old.example.com", "port=80"));
       await answers("old.example.com", "/", /^old 200$/);
 
+      const networksOfHost3 = async () => (await lab.ok(3, "network", "ls", "--format={{.Name}}")).split("\n");
+      assert.ok((await networksOfHost3()).includes("old"));
       const proxy = await lab.ok(3, "ps", "--quiet", "--filter", "name=weft-http");
       const operatorsNetwork = await lab.ok(3, "network", "create", "debugging");
       await lab.ok(3, "network", "connect", operatorsNetwork, proxy);
@@ -198,7 +201,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
       await eventually("the network is removed", async () => (await lab.docker(1, "network", "rm", "old")).code === 0);
       await startHost(lab.host(3), () => {});
 
-      await eventually("the proxy has left", async () => (await lab.docker(3, "network", "inspect", "old")).code !== 0);
+      await eventually("the proxy has left", async () => !(await networksOfHost3()).includes("old"));
       await eventually("the subnet is free", async () => (await createNetwork()).code === 0);
 
       const members = await lab.ok(3, "network", "inspect", "--format", "{{len .Containers}}", "debugging");

@@ -9,7 +9,7 @@ import { namespaceOf } from "../../../support/flows.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
 import { command, eventually, restart, type TestLab, withLab } from "../../../support/lab.ts";
 import { votersOf } from "../../../support/managers.ts";
-import { underLoad } from "../../../support/requests.ts";
+import { underLightLoad } from "../../../support/requests.ts";
 
 /** Longer than gossip takes to declare a member dead, and than any state from before a restart used to be kept. */
 const outageMs = 25_000;
@@ -51,13 +51,13 @@ function outsideUrls({ hosts }: TestLab): readonly string[] {
 async function assertInvisible(lab: TestLab, act: () => Promise<void>): Promise<string> {
   const names = lab.hosts.map(({ number }) => `http://web${number}:80/`);
   const client = await namespaceOf(lab, 3, "client");
-  const reports: Awaited<ReturnType<typeof underLoad>>[] = [];
+  const reports: Awaited<ReturnType<typeof underLightLoad>>[] = [];
   const actAndWait = async (more: (count: number) => Promise<unknown>) => {
     await act();
     await more(30);
   };
-  const withInside = async () => reports.push(await underLoad(client, names, actAndWait, 1));
-  reports.push(await underLoad(`/run/netns/${lab.lab.switchNamespace}`, outsideUrls(lab), withInside, 1));
+  const withInside = async () => reports.push(await underLightLoad(client, names, actAndWait));
+  reports.push(await underLightLoad(`/run/netns/${lab.lab.switchNamespace}`, outsideUrls(lab), withInside));
   assert.deepEqual(
     reports.flatMap(({ failures }) => failures),
     [],
@@ -90,10 +90,11 @@ test("a restart of weftd is invisible", { timeout: 900_000 }, async (t) => {
     });
 
     await t.test("but a host that loses power without a leader still loses its names", async () => {
-      await stopWeftd(lab, 1);
-      await lab.powerOff(2);
       const isKnown = async (name: string) =>
         (await lab.docker(3, "exec", "client", "nslookup", "-type=a", "-timeout=1", name)).code === 0;
+      await eventually("web2 has an address", () => isKnown("web2"));
+      await stopWeftd(lab, 1);
+      await lab.powerOff(2);
       await eventually("web2 has no address", async () => !(await isKnown("web2")));
       assert.ok(await isKnown("web1"));
     });

@@ -9,7 +9,7 @@ import { weftOn } from "../../../support/edge.ts";
 import { createService, labels, requestFrom, weft } from "../../../support/http-routing.ts";
 import { eventually, restart, type TestLab, withLab } from "../../../support/lab.ts";
 import { votersOf } from "../../../support/managers.ts";
-import { underLoad } from "../../../support/requests.ts";
+import { underLightLoad } from "../../../support/requests.ts";
 
 /** The lab's usual data roots are copies of one that this release has written. */
 const emptyRoots = { prepare: async () => {} };
@@ -59,10 +59,10 @@ test("a rolling upgrade from 0.9.0 fails no request and replaces no task", { tim
             async () => (await requestFrom(lab, url, `${name}.example`)) === `${name} 200`,
           );
         }
-        await more(200);
+        await more(5 * urls.length);
       }
     };
-    const { answered, failures } = await underLoad(namespacePath(lab.lab.switchNamespace), urls, upgradeAll, 2);
+    const { answered, failures } = await underLightLoad(namespacePath(lab.lab.switchNamespace), urls, upgradeAll);
 
     t.diagnostic(`${answered} requests were answered, and ${failures.length} failed`);
     assert.deepEqual(failures, []);

@@ -20,9 +20,9 @@ test("examples", async (t) => {
   await withLab("wexample", 3, async (lab) => {
     await loadAppImage(lab);
     await formSwarm(lab);
-    /** Fetches a page from outside, which is the network that the hosts are on. */
-    const fetched = async (url: string) =>
-      command(["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`, "curl", "-s", "--max-time", "5", url]);
+    /** Fetches pages from outside, which is the network that the hosts are on. */
+    const fetched = (...urls: readonly string[]) =>
+      command(["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`, "curl", "-s", "--max-time", "5", ...urls]);
     const replicas = (service: string) =>
       lab.ok(1, "service", "ls", "--filter", `name=${service}`, "--format", "{{.Replicas}}");
 
@@ -62,12 +62,8 @@ test("examples", async (t) => {
       await lab.ok(1, ...deploy, `${examples}/own-balancer/compose.yaml`, "site");
       await eventually("three tasks", async () => (await replicas("site_app")) === "3/3");
       const names = async () => {
-        const seen = new Set<string>();
-        for (let i = 0; i < 30; i++) {
-          const page = await fetched(`http://${lab.host((i % 3) + 1).address}:8080/`);
-          if (/^[0-9a-f]{12}\n$/.test(page.stdout)) seen.add(page.stdout.trim());
-        }
-        return seen;
+        const urls = lab.hosts.map(({ address }) => `http://${address}:8080/?[1-10]`);
+        return new Set((await fetched(...urls)).stdout.match(/^[0-9a-f]{12}$/gm));
       };
       await eventually("nginx leads to all three", async () => (await names()).size === 3);
       await lab.ok(1, "service", "scale", "-d", "site_app=4");

@@ -71,8 +71,10 @@ test("twelve hosts", async (t) => {
         await eventually(`host ${number} answers`, async () => isPage((await get(number)).stdout));
       }
       // All requests enter at one host. A client that takes turns does not stay with one task for long.
-      const seen: string[] = [];
-      for (let i = 0; i < 2 * taskCount; i++) seen.push((await get(hostCount)).stdout);
+      const url = `http://${lab.host(hostCount).address}:${published}/?[1-${2 * taskCount}]`;
+      const { stdout } = await outside("curl", "-s", "--max-time", "5", "-H", "Connection: close", url);
+      const seen = stdout.split(/(?<=\n)/);
+      assert.equal(seen.length, 2 * taskCount, stdout);
       assert.ok(seen.every(isPage), seen.join());
       assert.ok(new Set(seen).size > taskCount / 2, `${new Set(seen).size} tasks in ${seen.length} requests`);
     });

@@ -1,6 +1,6 @@
 // Volumes move between two workers while a task writes. find, getfattr and md5sum compare each copy with the old one.
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { appendFileSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { callDaemon } from "../../../../../src/clients/cli/daemon.ts";
@@ -14,7 +14,7 @@ import { describeFiles, fillWithFiles, sh } from "../../../../support/volume-fil
 /** At its end it deletes a file, and changes another one without changing its size or time. */
 const writer = `touch /data/files/running
 trap 'hostname >/data/files/stamp; touch -d @1000 /data/files/stamp; rm /data/files/running; exit' TERM
-while :; do echo $(hostname) >>/logs/log; sleep 0.05; done`;
+while :; do echo $(hostname) >>/logs/log; sleep 0.2; done`;
 
 test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
   await withLab("wvmoves", 3, async (lab) => {
@@ -106,13 +106,9 @@ test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
     await t.test(
       "a file that changes after the stop fails the check, and the task starts on the old copy",
       async () => {
-        const ended = new AbortController();
         const path = join(files(source, "logs"), "outside");
-        const writing = (async () => {
-          while (!ended.signal.aborted) await sh('echo x >>"$1"', path);
-        })();
-        await assertRefused(move(target), /the copy differs.*outside/).finally(() => ended.abort());
-        await writing;
+        const writing = setInterval(() => appendFileSync(path, "x\n"), 2);
+        await assertRefused(move(target), /the copy differs.*outside/).finally(() => clearInterval(writing));
         await assertStayed();
       },
     );

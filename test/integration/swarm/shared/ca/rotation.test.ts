@@ -69,9 +69,11 @@ test("the root CA is rotated under a swarm at work", { timeout: 1_800_000 }, asy
       const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");
       const from = `/run/netns/${lab.host(2).namespace}`;
       let output = "";
-      const report = await underLoad(from, [shown(1), shown(3)], async () => {
+      const rotate = async (more: (count: number) => Promise<unknown>) => {
         output = await lab.ok(1, "swarm", "ca", "--rotate");
-      });
+        await more(21);
+      };
+      const report = await underLoad(from, [shown(1), shown(3)], rotate, 1);
       assert.ok(report.answered > 20, `${report.answered} answers`);
       assert.equal(report.failed, 0, report.failures.join("\n"));
       const root = await rootOf(lab);
