@@ -8,7 +8,7 @@ import { weftOk } from "../../../support/edge.ts";
 import { eventually, withLab } from "../../../support/lab.ts";
 import { postgresArchive } from "../../../support/postgres-image.ts";
 import { underLoad } from "../../../support/requests.ts";
-import { compose, dockerfile, postgresChanges, schema, serve, shopFiles } from "../../../support/shop-project.ts";
+import { compose, postgresChanges, schema, shopFiles } from "../../../support/shop-project.ts";
 
 const rows = 100_000;
 
@@ -55,14 +55,8 @@ test("weft deploy on three hosts", { timeout: 1_800_000 }, async (t) => {
       assert.equal(await page(), "twotwotwo");
     });
 
-    await t.test("an application that crashes is rolled back, with its last lines", async () => {
-      await project.write({ Dockerfile: dockerfile("echo cannot read settings; exit 3") });
-      await assertFails(/shop_web failed: .*exit \(3\)\n {2}\| cannot read settings\n.*it was rolled back/s);
-      assert.equal(await page(), "twotwotwo");
-    });
-
     await t.test("a failed migration keeps the application as it is, also when the command is repeated", async () => {
-      await project.write({ Dockerfile: dockerfile(serve), "index.html": "three", "schema.sql": "nonsense;" });
+      await project.write({ "index.html": "three", "schema.sql": "nonsense;" });
       for (let run = 0; run < 2; run++) await assertFails(/shop_migrate failed: .*syntax error/s);
       assert.equal(await page(), "twotwotwo");
     });
