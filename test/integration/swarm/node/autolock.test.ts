@@ -279,7 +279,7 @@ test("a swarm that locks its managers", async (t) => {
       assert.equal(await lab.ok(1, "swarm", "leave", "--force"), "Node left the swarm.");
       assert.equal(await stateOf(lab), "inactive");
       assert.equal(await lab.ok(1, "exec", "plain", "echo", "here"), "here");
-      assert.equal((await unlock(lab, key)).code, 1);
+      assert.match((await unlock(lab, key)).output, /This node is not part of a swarm/);
     });
   });
 });

@@ -35,7 +35,7 @@ test("a real dockerd joins our manager, and its containers and ours reach each o
       await lab.ok(1, "run", "-d", "--name", "ours", "--network", "mixed", "toolbox", "sleep", "1000");
       await lab.ok(2, "run", "-d", "--name", "ours2", "--network", "mixed", "toolbox", "sleep", "1000");
       await docker("run", "-d", "--name", "theirs", "--network", "mixed", "toolbox", "sleep", "1000");
-      const ping = (name: string) => ["ping", "-c", "2", "-W", "2", name];
+      const ping = (name: string) => ["ping", "-c", "1", "-W", "2", name];
       await eventually("dockerd's container pings ours by name", async () =>
         docker("exec", "theirs", ...ping("ours")).then(
           (out) => out.includes(" 0% packet loss"),
@@ -53,9 +53,8 @@ test("a real dockerd joins our manager, and its containers and ours reach each o
         assert.ok(peers.includes(wanted), `peers ${peers} lack ${wanted}`);
       // When the container goes, its name and its peer entry disappear everywhere.
       await docker("rm", "-f", "theirs");
-      await eventually(
-        "the name is gone here",
-        async () => (await lab.docker(1, "exec", "ours", "nslookup", "theirs")).code !== 0,
+      await eventually("the name is gone here", async () =>
+        (await lab.docker(1, "exec", "ours", ...ping("theirs"))).output.includes("bad address 'theirs'"),
       );
       // dockerd's leave waits for tasks that it is removing, and sometimes hangs (moby/moby#35337).
       await eventually("our manager has ended the attachment, and dockerd has removed the network", async () => {

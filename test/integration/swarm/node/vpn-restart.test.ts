@@ -62,8 +62,10 @@ async function checkVpn(t: test.TestContext, lab: TestLab): Promise<void> {
   await t.test("a VPN that keeps its address and loses its route carries traffic again when that is back", async () => {
     const c1 = await docker(1, "inspect c1 -f {{.NetworkSettings.Networks.cloth.IPAddress}}");
     const losesRoute = async (lose: string, restore: string) => {
+      const ping = async () => (await lab.docker(3, "exec", "c3", "ping", "-c1", "-W1", c1)).stdout;
+      await eventually("the ping gets through", async () => (await ping()).includes(" 0% packet loss"));
       await sh(3, lose);
-      assert.notEqual((await lab.docker(3, "exec", "c3", "ping", "-c1", "-W1", c1)).code, 0);
+      assert.match(await ping(), /100% packet loss/);
       assert.match(await sh(3, "nft list table inet leaks"), /counter packets 0 /);
       assert.match(await reported(lab, 3, "WEFT418"), /if a VPN has lost its routes/);
       await sh(3, restore);

@@ -31,7 +31,8 @@ test("managers join, share their records and exchange names", { skip: process.ge
       await inHost(number, "nft", blackHole);
     }
     const { address } = lab.host(1);
-    assert.notEqual((await lab.inHost(2, "ping", "-c1", "-W1", "-s1400", address)).code, 0);
+    await inHost(2, "ping", "-c1", "-W10", "-s1300", address);
+    assert.match((await lab.inHost(2, "ping", "-c1", "-W1", "-s1400", address)).stdout, /100% packet loss/);
 
     await lab.ok(1, "swarm", "init", "--advertise-addr", address);
     const token = await lab.ok(1, "swarm", "join-token", "-q", "manager");

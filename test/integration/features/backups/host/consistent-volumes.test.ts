@@ -5,14 +5,12 @@ import { appendFileSync, globSync, readdirSync, readFileSync, rmSync, statSync }
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { weftdIn } from "../../../../../src/lib/base/weftd-process.ts";
+import { commandPath } from "../../../../support/built-command.ts";
 import { startBusyDatabases } from "../../../../support/busy-databases.ts";
 import { must } from "../../../../support/doctor.ts";
 import { assertRefused, weftOk, weftOn } from "../../../../support/edge.ts";
 import { command, eventually, restart, withLab } from "../../../../support/lab.ts";
-
-const cli = fileURLToPath(new URL("../../../../../src/clients/cli/main.ts", import.meta.url));
 
 /** The file that says whether a process is frozen, with cgroups version 1 or 2. */
 function freezerOf(pid: string): string {
@@ -96,7 +94,10 @@ test("consistent backups", { timeout: 900_000 }, async (t) => {
       const freezer = freezerOf(await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", "writer"));
       const isFrozen = () => /FROZEN|frozen 1/.test(readFileSync(freezer, "utf8"));
       const env = { ...process.env, DOCKER_HOST: `unix://${lab.host(1).socket}` };
-      const child = spawn(process.execPath, [cli, "host", "backup", "--max-pause=1h", file], { env, stdio: "ignore" });
+      const child = spawn(process.execPath, [commandPath, "host", "backup", "--max-pause=1h", file], {
+        env,
+        stdio: "ignore",
+      });
       const ended = once(child, "exit");
       while (child.exitCode === null && !isFrozen()) await setTimeout(1);
       child.kill("SIGKILL");
@@ -105,7 +106,7 @@ test("consistent backups", { timeout: 900_000 }, async (t) => {
       await eventually("the copy is removed", () => copies().length === 0);
       assert.ok(readFileSync(file).equals(before));
       for (const part of globSync(`${file}.part-*`)) {
-        assert.notEqual((await weftOn(lab, 1, "host", "backup", "--list", part)).code, 0);
+        await assertRefused(weftOn(lab, 1, "host", "backup", "--list", part), /truncated|not a backup/);
       }
     });
     await lab.ok(1, "rm", "-f", "writer");

@@ -1,13 +1,14 @@
 // weftd is killed after each step of a `weft` command. The same command, run again, must leave the work complete.
+
 import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { startHost } from "../../../../../src/clients/lab/mod.ts";
+import { weftdIn } from "../../../../../src/lib/base/weftd-process.ts";
+import { weft as program } from "../../../../support/doctor.ts";
+import { assertRefused } from "../../../../support/edge.ts";
 import { command, eventually, type Result, restart, type TestLab, withLab } from "../../../../support/lab.ts";
-
-const program = [process.execPath, fileURLToPath(new URL("../../../../../src/clients/cli/main.ts", import.meta.url))];
 
 function weft(lab: TestLab, host: number, words: readonly string[]): Promise<Result> {
   return command(["env", `DOCKER_HOST=unix://${lab.host(host).socket}`, ...program, ...words], { timeoutMs: 300_000 });
@@ -18,6 +19,7 @@ async function killDuring(lab: TestLab, host: number, step: string, run: () => P
   await restart(lab, host, { environment: { WEFT_CRASH_AFTER: step } });
   const { code, output } = await run();
   assert.notEqual(code, 0, `${step} has not come: ${output}`);
+  await eventually(`weftd has died after ${step}: ${output}`, () => weftdIn(lab.host(host).pidFile) === undefined);
   await restart(lab, host);
 }
 
@@ -45,6 +47,7 @@ test("interrupted commands are completed", { timeout: 1_200_000 }, async (t) => 
 
       await restart(lab, 2, { environment: { WEFT_CRASH_AFTER: "restore.ready" } });
       assert.notEqual((await weft(lab, 2, ["host", "restore", file])).code, 0);
+      await eventually("weftd has died", () => weftdIn(lab.host(2).pidFile) === undefined);
       for (const step of ["restore.records", "restore.containers", "restore.volumes"]) {
         await assert.rejects(startHost(lab.host(2), () => {}, { environment: { WEFT_CRASH_AFTER: step } }));
       }
@@ -73,8 +76,7 @@ test("interrupted commands are completed", { timeout: 1_200_000 }, async (t) => 
     const enable = ["http", "enable", "--constraint", "node.labels.nowhere==true"];
 
     await t.test("a refused weft http enable trusts no node", async () => {
-      const { code, output } = await weft(lab, 1, ["http", "enable", "--constraint", "nonsense"]);
-      assert.notEqual(code, 0, output);
+      await assertRefused(weft(lab, 1, ["http", "enable", "--constraint", "nonsense"]), /nonsense|constraint/);
       assert.equal(await trust(), "");
     });
 

@@ -153,7 +153,7 @@ test("tasks of services", async (t) => {
         secret,
         ...["weft", "swarm", "containers"].map((name) => `${dataRoot}/${name}`),
       ]);
-      assert.equal(found.stdout, "");
+      assert.deepEqual([found.code, found.stdout], [1, ""], found.stderr);
       const mounts = () => readFileSync("/proc/mounts", "utf8").split(`${execRoot}/tasks/`).length - 1;
       assert.equal(mounts(), 1);
       await lab.ok(1, "service", "rm", "full");
