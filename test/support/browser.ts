@@ -1,14 +1,13 @@
 // A real Chromium for the dashboard and other pages. It only talks to their server.
+
 import { spawn } from "node:child_process";
 import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { commandPath } from "./built-command.ts";
 import { command, succeeds } from "./lab.ts";
-
-const home = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Flags without which Chromium would look for updates and request its maker's hosts. */
 const quietly = [
@@ -59,14 +58,10 @@ export async function startDashboard(
   socketPath: string,
   ...options: readonly string[]
 ): Promise<AsyncDisposable & { readonly url: string }> {
-  const child = spawn(
-    process.execPath,
-    [`${home}src/clients/cli/main.ts`, "dashboard", "--listen", "127.0.0.1:0", ...options],
-    {
-      env: { ...process.env, DOCKER_HOST: `unix://${socketPath}` },
-      stdio: ["ignore", "pipe", "inherit"],
-    },
-  );
+  const child = spawn(process.execPath, [commandPath, "dashboard", "--listen", "127.0.0.1:0", ...options], {
+    env: { ...process.env, DOCKER_HOST: `unix://${socketPath}` },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   const ended = new Promise<void>((resolve) => child.once("close", () => resolve()));
   const stop = async () => {
     child.kill("SIGINT");

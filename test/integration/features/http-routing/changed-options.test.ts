@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { bundledHaproxy } from "../../../../src/features/http-routing/haproxy/program.ts";
-import { home } from "../../../../src/lib/base/installation.ts";
 import { formSwarm } from "../../../support/app-image.ts";
+import { weftOn } from "../../../support/edge.ts";
 import { createService, labels, requestFrom, weft } from "../../../support/http-routing.ts";
-import { command, eventually, restartWith, withLab } from "../../../support/lab.ts";
+import { eventually, restartWith, withLab } from "../../../support/lab.ts";
 
 /** The supervisor can start with so few descriptors, but HAProxy cannot. `default-ulimits` does not reach a proxy. */
 const runtimeWithFewDescriptors = `#!/bin/sh
@@ -106,16 +106,7 @@ test("the only proxy serves while its options change", {
     await restartWith(lab, 1, `--add-runtime=few=${runtime}`, "--default-runtime=few");
     const settings = () => lab.ok(1, "service", "inspect", "-f", "{{json .Spec.TaskTemplate}}", "weft-http");
     const before = await settings();
-    const enable = (...args: readonly string[]) =>
-      command([
-        "env",
-        `DOCKER_HOST=unix://${lab.host(1).socket}`,
-        process.execPath,
-        `${home}/src/clients/cli/main.ts`,
-        "http",
-        "enable",
-        ...args,
-      ]);
+    const enable = (...args: readonly string[]) => weftOn(lab, 1, "http", "enable", ...args);
     const refused = await enable("--log", "all");
     assert.equal(refused.code, 1, refused.output);
     assert.match(

@@ -1,15 +1,14 @@
 // Tests renewing registry credentials, secrets and configs while services run.
+
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { weft } from "../../../support/doctor.ts";
 import { command, eventually, withLab } from "../../../support/lab.ts";
 import { withLabRegistry } from "../../../support/lab-registry.ts";
 
-/** The command without the set-up of `./weft`, which takes longer than the command itself. */
-const weft = [process.execPath, fileURLToPath(new URL("../../../../src/clients/cli/main.ts", import.meta.url))];
 const rowsOf = (text: string) => text.split("\n").filter((row) => row !== "");
 
 test("logins, secrets and configs are renewed under running services", async (t) => {

@@ -1,15 +1,15 @@
 // Tests `weft host backup` and `weft host restore`: a host's state is put into one file while it runs, and onto an empty host
 // with another address.
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { startHost } from "../../../../../src/clients/lab/mod.ts";
+import { weft } from "../../../../support/doctor.ts";
 import { command, eventually, type Result, type TestLab, withLab } from "../../../../support/lab.ts";
 
-const weft = [process.execPath, fileURLToPath(new URL("../../../../../src/clients/cli/main.ts", import.meta.url))];
 const image = "toolbox:latest";
 const sleeper = ["sh", "-c", "trap exit TERM; sleep 1000 & wait"];
 

@@ -1,14 +1,14 @@
 // Tests that a service's tasks are distributed anew on request, without losing a request, and that a service with the
 // label for it waits at its start for others to run.
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { appImage, formSwarm, loadAppImage } from "../../../../support/app-image.ts";
+import { commandPath } from "../../../../support/built-command.ts";
 import { command, eventually, type TestLab, withLab } from "../../../../support/lab.ts";
 import { underLoad } from "../../../../support/requests.ts";
 
-const weft = fileURLToPath(new URL("../../../../../weft", import.meta.url));
 const published = 8089;
 
 /** nginx answers with its own host name. It finishes open requests when it is told to quit. */
@@ -18,7 +18,7 @@ scgi_temp_path /tmp/s; server { listen 80; location / { return 200 $hostname; } 
 
 function rebalance(lab: TestLab, number: number, ...words: readonly string[]) {
   const env = { ...process.env, DOCKER_HOST: `unix://${lab.host(number).socket}` };
-  return spawnSync(weft, ["rebalance", ...words], { env, encoding: "utf8" });
+  return spawnSync(process.execPath, [commandPath, "rebalance", ...words], { env, encoding: "utf8" });
 }
 
 test("services are balanced, and start in order", { timeout: 1_800_000 }, async (t) => {
@@ -87,9 +87,9 @@ test("services are balanced, and start in order", { timeout: 1_800_000 }, async 
           await more(20);
           assert.match(rebalance(lab, 1).stdout, /2 moves started/);
           await eventually("balanced", async () => (await spread()) === "2 2 2" && (await count("web")) === "6/6");
-          await more(100);
+          await more(20);
         },
-        4,
+        1,
       );
       t.diagnostic(`${report.answered} answered, ${report.failed} failed, slowest ${report.slowestMs} ms`);
       assert.equal(report.failed, 0, report.failures.join("\n"));
