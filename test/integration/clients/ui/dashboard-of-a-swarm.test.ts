@@ -1,11 +1,8 @@
 // Tests the dashboard of a real swarm: what runs, who is on which network, traffic between hosts, and how soon a task's
 // end is visible.
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { packageVersion } from "../../../../src/lib/base/installation.ts";
-import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { openBrowser, openPage, startDashboard } from "../../../support/browser.ts";
 import { withDockerd } from "../../../support/dockerd.ts";
@@ -94,29 +91,8 @@ test("a real swarm in a real browser", { skip: process.getuid?.() === 0 ? false 
       await page.waitForFunction(() => document.querySelectorAll(".rack [data-service]").length === 4);
     });
     assert.deepEqual(faults, []);
-
-    const watched = await processorMs(lab);
-    await opened.page.close();
-    t.diagnostic(
-      `in ${lookMs / 1000} s weftd computes ${watched} ms with a page open, ${await processorMs(lab)} ms without`,
-    );
   });
 });
-
-const lookMs = 10_000;
-
-/** The processor time that the manager's weftd uses in a while. */
-async function processorMs(lab: TestLab): Promise<number> {
-  const read = async () => {
-    const fields = (await readFile(`/proc/${weftdIn(lab.host(1).pidFile)}/stat`, "utf8"))
-      .replace(/^.*\) /, "")
-      .split(" ");
-    return (Number(fields[11]) + Number(fields[12])) * 10;
-  };
-  const before = await read();
-  await sleep(lookMs);
-  return (await read()) - before;
-}
 
 test("a dockerd's swarm in a real browser", { skip: process.getuid?.() === 0 ? false : "needs root" }, async () => {
   await withDockerd({ name: "wdashdock", version: "28" }, async (dockerd) => {

@@ -33,11 +33,13 @@ async function go(page: Page, route: string): Promise<void> {
 /** The problems against WCAG 2.2 AA that axe finds. */
 async function accessibilityFaults(page: Page): Promise<readonly string[]> {
   // axe is not added as a script element, because the page's policy refuses those.
-  await page.evaluate(await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
+  const hasAxe = await page.evaluate(() => "axe" in globalThis);
+  if (!hasAxe)
+    await page.evaluate(await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
   return page.evaluate(async () => {
     const { axe } = globalThis as unknown as { axe: typeof import("axe-core") };
     const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
-    const { violations } = await axe.run(document, { runOnly: tags });
+    const { violations } = await axe.run(document, { runOnly: tags, resultTypes: ["violations"] });
     return violations.map(({ id, nodes }) => `${id}: ${nodes.slice(0, 3).map(({ html }) => html.slice(0, 160))}`);
   });
 }
@@ -84,21 +86,6 @@ test("100 nodes with 1,000 tasks", async (t) => {
     assert.equal(await page.locator(".weave thead th").count(), 50);
   });
 
-  await t.test("drawing it anew keeps the page quick", async () => {
-    await go(page, "/");
-    const longest = await page.evaluate(async () => {
-      let worst = 0;
-      let last = performance.now();
-      for (let i = 0; i < 100; i++) {
-        await new Promise(requestAnimationFrame);
-        const now = performance.now();
-        worst = Math.max(worst, now - last);
-        last = now;
-      }
-      return worst;
-    });
-    t.diagnostic(`the longest frame took ${Math.round(longest)} ms`);
-  });
   assert.deepEqual(faults, []);
 });
 
