@@ -1,4 +1,5 @@
-// The commands that ask all nodes run while one weftd is killed, and another one hangs.
+// The commands that ask all nodes run while one weftd is killed, and another one hangs. Each waits for its time
+// limit, so several run at once.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
@@ -27,7 +28,7 @@ const commands = new Map([
   ["policy status", rows],
 ]);
 
-test("commands name the nodes that are down or do not answer", { timeout: 900_000 }, async (t) => {
+test("commands name the nodes that are down or do not answer", { timeout: 900_000, concurrency: 4 }, async (t) => {
   await withLab("wmissing", 3, async (lab) => {
     const pidOf = (host: number) => weftdIn(lab.host(host).pidFile) ?? assert.fail("weftd does not run");
     const untilNode = (name: string, state: string) =>
@@ -53,12 +54,14 @@ test("commands name the nodes that are down or do not answer", { timeout: 900_00
     const frozen = pidOf(3);
     process.kill(frozen, "SIGSTOP");
     try {
-      for (const [words, expected] of commands) {
-        await t.test(`weft ${words}`, async () => {
-          const { output } = await weftOn(lab, 1, ...words.split(" "));
-          for (const line of expected) assert.match(output, line);
-        });
-      }
+      await Promise.all(
+        Array.from(commands, ([words, expected]) =>
+          t.test(`weft ${words}`, async () => {
+            const { output } = await weftOn(lab, 1, ...words.split(" "));
+            for (const line of expected) assert.match(output, line);
+          }),
+        ),
+      );
     } finally {
       process.kill(frozen, "SIGCONT");
     }

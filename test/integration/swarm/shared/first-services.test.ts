@@ -1,15 +1,17 @@
 // Tests what users who know Docker try with services in the first hour, and where they would have stumbled.
+
 import assert from "node:assert/strict";
 import { readFile, readlink } from "node:fs/promises";
 import { test } from "node:test";
+import { formSwarm } from "../../../support/app-image.ts";
 import { command, eventually, type Result, type TestLab, withLab } from "../../../support/lab.ts";
 
 const create = ["service", "create", "--no-resolve-image", "--stop-grace-period", "1s"];
 const idle = ["toolbox:latest", "sleep", "100000"];
 
 test("a first hour with services", { timeout: 1_800_000 }, async (t) => {
-  await withLab("wuser", 3, async (lab) => {
-    await swarmOf(lab);
+  await withLab("wuser", 2, async (lab) => {
+    await formSwarm(lab);
     await t.test("a service without any network is on the default bridge; none is no network of services", async () => {
       await lab.ok(1, ...create, "-d", "--name", "bare", "--constraint", "node.hostname==host1", ...idle);
       const container = await containerOf(lab, 1, "bare");
@@ -71,7 +73,7 @@ test("a first hour with services", { timeout: 1_800_000 }, async (t) => {
       await lab.ok(1, "network", "create", "-d", "overlay", "used");
       await lab.ok(1, ...create, "-d", "--name", "user", "--network", "used", ...idle);
       await eventually("it runs", async () => (await replicas(lab, "user")) === "1/1");
-      for (const host of [1, 2, 3]) await lab.ok(host, "system", "prune", "-af", "--volumes");
+      for (const host of [1, 2]) await lab.ok(host, "system", "prune", "-af", "--volumes");
       assert.match(await lab.ok(1, "network", "ls"), / used /);
       assert.equal(await replicas(lab, "user"), "1/1");
     });
@@ -80,9 +82,9 @@ test("a first hour with services", { timeout: 1_800_000 }, async (t) => {
       await lab.ok(1, "service", "rm", "bare", "env", "user");
       await lab.ok(1, ...create, "-d", "--name", "spread", "--replicas", "3", ...idle);
       await eventually("3 run", async () => (await replicas(lab, "spread")) === "3/3");
-      assert.match(await lab.ok(1, "node", "ps", "-f", "desired-state=running", "host3"), / spread\.\d /);
-      await command(["kill", "-9", (await readFile(lab.host(3).pidFile, "utf8")).trim()]);
-      const state = () => lab.ok(1, "node", "inspect", "-f", "{{.Status.State}}", "host3");
+      assert.match(await lab.ok(1, "node", "ps", "-f", "desired-state=running", "host2"), / spread\.\d /);
+      await command(["kill", "-9", (await readFile(lab.host(2).pidFile, "utf8")).trim()]);
+      const state = () => lab.ok(1, "node", "inspect", "-f", "{{.Status.State}}", "host2");
       await eventually("it is down", async () => (await state()) === "down");
       await eventually("all run elsewhere", async () => {
         const count = await replicas(lab, "spread");
@@ -92,12 +94,6 @@ test("a first hour with services", { timeout: 1_800_000 }, async (t) => {
     });
   });
 });
-
-async function swarmOf(lab: TestLab): Promise<void> {
-  await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
-  const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");
-  for (const host of [2, 3]) await lab.ok(host, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
-}
 
 /** Runs a command that waits by itself, and gives it up after a while. */
 function waiting(lab: TestLab, ...words: readonly string[]): Promise<Result> {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { eventually } from "../../../../../src/lib/base/testing-eventually.ts";
@@ -27,7 +27,24 @@ if (process.env["WEFT_CUT"] !== undefined) {
   process.exit(0);
 }
 
-test("the leader and another manager are demoted, one right after the other", async () => {
+/** This is like a failed switch: the network exists, but nothing arrives. */
+async function cutOffInOwnNetwork(t: TestContext): Promise<void> {
+  const command = ["-n", process.execPath, fileURLToPath(import.meta.url)];
+  const child = spawn("unshare", command, { env: { ...process.env, WEFT_CUT: "1" }, stdio: ["ignore", "pipe", 2] });
+  child.stdout?.setEncoding("utf8").on("data", (text: string) => t.diagnostic(text.trim()));
+  const [code] = await once(child, "exit");
+  assert.equal(code, 0);
+}
+
+test("another leader comes soon", { concurrency: 2 }, async (t) => {
+  // The other two use the time for which its network is away.
+  const cut = t.test("after managers that lost each other for long have a network again", cutOffInOwnNetwork);
+  await t.test("after the leader and another manager are demoted, one right after the other", demoteTwo);
+  await t.test("after a leader stops, which leaves no lease and no election for the others to wait for", stopLeader);
+  await cut;
+});
+
+async function demoteTwo(): Promise<void> {
   await using first = await openTestNode("127.0.39.1");
   await using second = await openTestNode("127.0.39.2");
   await using third = await openTestNode("127.0.39.3");
@@ -41,9 +58,9 @@ test("the leader and another manager are demoted, one right after the other", as
   const areWorkers = () => [first, third].every(({ swarm }) => swarm.networks.role === "worker");
   await eventually("both are workers", areWorkers);
   assert.equal(second.swarm.networks.role, "manager");
-});
+}
 
-test("a leader that stops leaves no lease and no election for the others to wait for", async () => {
+async function stopLeader(): Promise<void> {
   await using first = await openTestNode("127.0.39.1");
   await using second = await openTestNode("127.0.39.2");
   await using third = await openTestNode("127.0.39.3");
@@ -68,16 +85,7 @@ test("a leader that stops leaves no lease and no election for the others to wait
   const [leader, isLeased] = await whenClosed;
   assert.ok(leader !== undefined && leader !== id, `etcd's leader is ${leader}`);
   assert.equal(isLeased, false);
-});
-
-/** This is like a failed switch: the network exists, but nothing arrives. */
-test("managers that lost each other for long have a leader soon after the network works again", async (t) => {
-  const command = ["-n", process.execPath, fileURLToPath(import.meta.url)];
-  const child = spawn("unshare", command, { env: { ...process.env, WEFT_CUT: "1" }, stdio: ["ignore", "pipe", 2] });
-  child.stdout?.setEncoding("utf8").on("data", (text: string) => t.diagnostic(text.trim()));
-  const [code] = await once(child, "exit");
-  assert.equal(code, 0);
-});
+}
 
 async function loseEachOther(): Promise<void> {
   execFileSync("ip", ["link", "set", "lo", "up"]);

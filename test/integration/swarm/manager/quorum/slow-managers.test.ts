@@ -1,9 +1,8 @@
 // Tests three managers that are short of CPU, have slow disks or are frozen for a while: nothing is given up, and
-// writes succeed. A leader that is really gone is still replaced.
+// writes succeed. A leader that is really gone is still replaced, and a dead manager can be removed.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { startHost } from "../../../../../src/clients/lab/mod.ts";
 import { weftdIn } from "../../../../../src/lib/base/weftd-process.ts";
 import { makeDisks } from "../../../../faults/disk-faults.ts";
 import { reported } from "../../../../support/doctor.ts";
@@ -45,24 +44,14 @@ function freeze(lab: TestLab, host: number): Disposable {
   return { [Symbol.dispose]: () => void process.kill(pid, "SIGCONT") };
 }
 
-/** Lets `harm` hit the leader. @returns the seconds until another manager has accepted a write. */
-async function failOver(lab: TestLab, harm: (leader: number) => Promise<() => Promise<unknown>>): Promise<string> {
-  const leader = await eventually("all three are there", async () => {
+/** Waits until all three are ready, and returns their leader. */
+function agreedLeader(lab: TestLab): Promise<number> {
+  return eventually("all three are there", async () => {
     const shown = await lab.ok(1, "node", "ls", "--format", "{{.Status}} {{.ManagerStatus}}").catch(() => "");
     // A former leader that was cut off for a moment may not know yet.
     const seen = await Promise.all(lab.hosts.map(({ number }) => leaderSeenBy(lab, number)));
     return shown.match(/Ready (Leader|Reachable)/g)?.length === 3 && new Set(seen).size === 1 && seen[0];
   });
-  const other = (leader % 3) + 1;
-  const start = performance.now();
-  const repair = await harm(leader);
-  try {
-    await eventually("another one leads", async () => ((await leaderSeenBy(lab, other)) ?? leader) !== leader);
-    await write(lab, other);
-    return `writes again after ${((performance.now() - start) / 1000).toFixed(1)} s`;
-  } finally {
-    await repair();
-  }
 }
 
 async function play(t: test.TestContext, lab: TestLab): Promise<void> {
@@ -106,16 +95,30 @@ async function play(t: test.TestContext, lab: TestLab): Promise<void> {
   await t.test("a leader without a network is replaced", async (part) => {
     const setCable = (host: number, state: string) =>
       succeeds("ip link", () => command(["ip", "-n", lab.lab.switchNamespace, "link", "set", `p${host}`, state]));
-    const harm = (leader: number) => setCable(leader, "down").then(() => () => setCable(leader, "up"));
-    part.diagnostic(await failOver(lab, harm));
+    const leader = await agreedLeader(lab);
+    const other = (leader % 3) + 1;
+    const start = performance.now();
+    await setCable(leader, "down");
+    await eventually("another one leads", async () => ((await leaderSeenBy(lab, other)) ?? leader) !== leader);
+    await write(lab, other);
+    part.diagnostic(`writes again after ${((performance.now() - start) / 1000).toFixed(1)} s`);
+    await setCable(leader, "up");
   });
 
-  await t.test("so is one that was killed", async (part) => {
-    const harm = async (leader: number) => {
-      process.kill(weftdOf(lab, leader), "SIGKILL");
-      return () => startHost(lab.host(leader), () => {});
-    };
-    part.diagnostic(await failOver(lab, harm));
+  // This follows "Replace a dead manager" in docs/managers.md, without a pause between the commands.
+  await t.test("a dead manager is removed right after its demotion", async () => {
+    const leader = await agreedLeader(lab);
+    const dead = (leader % 3) + 1;
+    const follower = (dead % 3) + 1;
+    process.kill(weftdOf(lab, dead), "SIGKILL");
+    const state = () => lab.ok(follower, "node", "inspect", "-f", "{{.Status.State}}", `host${dead}`);
+    await eventually("it is down", async () => (await state()) === "down");
+
+    assert.match((await lab.docker(follower, "node", "rm", `host${dead}`)).stderr, /must be demoted/);
+    await lab.ok(follower, "node", "demote", `host${dead}`);
+    await lab.ok(follower, "node", "rm", `host${dead}`);
+    const left = (await lab.ok(follower, "node", "ls", "--format", "{{.Hostname}}")).split("\n");
+    assert.deepEqual(new Set(left), new Set([`host${leader}`, `host${follower}`]));
   });
 }
 
