@@ -591,7 +591,7 @@ paths:
                         - reason
                     description: The changes that the manager would refuse.
                   updateNotes:
-                    description: What visitors meet when the tasks are replaced. Releases up to 0.5.0 do not send it.
+                    description: What visitors meet when the tasks are replaced.
                     type: array
                     items:
                       type: object
@@ -610,7 +610,7 @@ paths:
                         - text
                         - isWarning
                   networkProblems:
-                    description: Settings that are refused or have no effect, each once. Releases up to 0.6.0 do not send them.
+                    description: Settings that are refused or have no effect, each once.
                     type: array
                     items:
                       type: object
@@ -629,7 +629,7 @@ paths:
                         - text
                         - isRefusal
                   portWarnings:
-                    description: Ports that may be open at more or fewer addresses than meant. Releases up to 0.6.0 do not send them.
+                    description: Ports that may be open at more or fewer addresses than meant.
                     type: array
                     items:
                       type: object
@@ -675,12 +675,12 @@ paths:
                       type: string
                     description: The paths of its `VOLUME`s.
                   variables:
-                    description: As `NAME=VALUE`. Releases up to 0.6.0 do not send them.
+                    description: As `NAME=VALUE`.
                     type: array
                     items:
                       type: string
                   platforms:
-                    description: Those for which it exists. Releases up to 0.7.0 do not send them.
+                    description: Those for which it exists.
                     type: array
                     items:
                       type: object
@@ -5050,7 +5050,7 @@ components:
           items:
             $ref: "#/components/schemas/Check"
         callers:
-          description: Each source, if there are several or the destination is an outside server. Missing up to release 0.7.0.
+          description: Each source, if there are several or the destination is an outside server.
           type: array
           items:
             $ref: "#/components/schemas/TestedCaller"
@@ -5072,7 +5072,7 @@ components:
         container:
           type: string
         name:
-          description: The name in the texts, without a task's ID. Missing up to release 0.6.0.
+          description: The name in the texts, without a task's ID.
           type: string
         node:
           type: string
@@ -5340,7 +5340,7 @@ components:
               - taker
               - labels
         unusableCertificates:
-          description: The certificates that cannot be used, by the names of their secrets. Releases up to 0.5.0 do not send it.
+          description: The certificates that cannot be used, by the names of their secrets.
           type: array
           items:
             type: object
@@ -5356,7 +5356,7 @@ components:
               - secrets
               - reason
         closedPorts:
-          description: The proxies' ports that a node could not open. Releases up to 0.7.0 do not send it.
+          description: The proxies' ports that a node could not open.
           type: array
           items:
             type: object
@@ -5410,7 +5410,7 @@ components:
           description: The number of proxies that have reported their state.
           type: number
         protection:
-          description: Such as `password` or `sign-in by auth`; empty for none. Releases up to 0.3.0 do not send it.
+          description: Such as `password` or `sign-in by auth`; empty for none.
           type: string
         needsHttps:
           description: Set if its password needs HTTPS, and it has no certificate.
@@ -5437,7 +5437,7 @@ components:
           description: Set if the service fails, even while a task serves the route.
           type: string
         faultCode:
-          description: "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `failing`, `some-proxies`, or empty. Release 0.2.0 does not send it."
+          description: "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `failing`, `some-proxies`, or empty."
           type: string
       required:
         - route
@@ -5516,7 +5516,7 @@ components:
           type: number
           description: The port for HTTP on every node.
         proxies:
-          description: "With `wait`: the number of proxies that run with the settings. Releases up to 0.3.0 do not wait."
+          description: "With `wait`: the number of proxies that run with the settings."
           type: number
         closedPorts:
           description: "With `wait`: the ports that a node could not open, as in `GET /weft/http`."
@@ -5974,7 +5974,7 @@ components:
             type: string
           description: The first eight addresses among them.
         tookMs:
-          description: How long the task has waited. Nodes up to release 0.7.0 do not report it.
+          description: How long the task has waited.
           type: number
       required:
         - timeMs
@@ -7153,7 +7153,7 @@ components:
             - string
             - "null"
         addresses:
-          description: Its addresses on the swarm's networks. Releases up to 0.7.0 do not send them.
+          description: Its addresses on the swarm's networks.
           type: array
           items:
             type: string
@@ -7167,10 +7167,10 @@ components:
           type: number
           description: How many retained tasks of its slot and spec have failed in the last 10 minutes.
         isIdle:
-          description: Whether a blue-green update gives the traffic to the other release. Releases up to 0.5.0 do not send it.
+          description: Whether a blue-green update gives the traffic to the other release.
           type: boolean
         isCrashLoop:
-          description: Whether its slot keeps failing. Releases up to 0.5.0 do not send it.
+          description: Whether its slot keeps failing.
           type: boolean
         usage:
           anyOf:
@@ -7502,7 +7502,7 @@ components:
           type: string
           description: Why the node did not report its tunnels; empty if it did.
         unknownCode:
-          description: "The same as a code: `down`, `opening`, `failed`, or empty. Release 0.2.0 does not send it."
+          description: "The same as a code: `down`, `opening`, `failed`, or empty."
           type: string
       required:
         - nodeId

@@ -101,7 +101,8 @@ export class SimulatedBackups implements Snapshots {
     const name = isUsed ? restoredCopyName(volumeName, newSwarmId(this.#swarm.random)) : volumeName;
     if (rows === undefined || node.volumes.records.has(name)) return undefined;
     node.volumes.put({ ...node.volumes.ensure(name), rows: [...rows] });
-    if (isUsed) this.#command = { objects, restored: { ...plan, volumes: [{ ...volume, restoredAs: name }] } };
+    const volumes = [{ ...volume, restoredAs: name, savedAtMs: entry?.timeMs ?? 0 }];
+    if (isUsed) this.#command = { objects, restored: { ...plan, volumes } };
     return { host, name, rows };
   }
 

@@ -46,6 +46,7 @@ export function withLinks(
       links,
       withoutGossip: [],
       sampling: { runningMs: 3_600_000, figures, macs: [], withoutGossipUdp: [] },
+      addressing: { isOutside: false, addresses: [own.address] },
     };
     return { ...own, advertised: own.address, isDown: false, unchecked: null, measured };
   });
@@ -54,7 +55,8 @@ export function withLinks(
 
 function figuresOf(host: IpAddress, lossRatio: number): LinkFigures {
   const count = { sent: 300, lost: Math.round(300 * lossRatio) };
-  const clean = { host, small: count, large: count, tcp: count, rounds: 30, lossyRounds: 0, delayedRounds: 0 };
+  const rounds = { rounds: 30, lossyRounds: 0, delayedRounds: 0, slowRounds: 0 };
+  const clean = { host, small: count, large: count, tcp: count, ...rounds };
   if (lossRatio === 0) return { ...clean, history: [] };
 
   const history = Array.from({ length: 60 }, (_, minutesAgo) => ({

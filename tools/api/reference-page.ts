@@ -45,7 +45,7 @@ The examples are calls to a test swarm. Lists show only their first entry, and l
 ## Errors
 
 An error is \`{"message": "…", "code": "not-found"}\`. Programs should read the code, because messages may change.
-There is no code if the daemon does not know the route (status 404), or is version 0.2.0 or older.
+There is no code if the daemon does not know the route (status 404).
 
 | code | status |
 |---|---|

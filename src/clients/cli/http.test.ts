@@ -56,7 +56,7 @@ test("weft http status names a served route with failed requests, and says in it
 });
 
 test("weft http enable names what will not work yet", () => {
-  const response = { httpPort: 80, withTraefik: [], unable: [] };
+  const response = { httpPort: 80, withTraefik: [], unable: [], untrusted: [], notes: [], routes: [] };
   assert.equal(formatEnabled(response).split("\n").length, 2);
   assert.match(formatEnabled({ ...response, withTraefik: ["web"] }), /of web are ignored\. .*--traefik-labels/);
   assert.match(formatEnabled({ ...response, unable: ["host2"] }), /host2.*install .* haproxy 2\.6 or newer/);
@@ -155,6 +155,14 @@ test("a dry run lists routes with what happens to them", () => {
 test("weft http enable calls no route served that a proxy does not reach", () => {
   const planned = ["a", "b"].map((service) => ({ route: `${service}.example/`, service, effect: "opens", reason: "" }));
   const routes = withFaults(planned, [{ route: "b.example/", service: "b", fault: "no running task" }]);
-  const output = formatEnabled({ httpPort: 80, proxies: 2, withTraefik: [], unable: [], routes });
+  const output = formatEnabled({
+    httpPort: 80,
+    proxies: 2,
+    withTraefik: [],
+    unable: [],
+    untrusted: [],
+    notes: [],
+    routes,
+  });
   assert.match(output, /a +served \(new\)\n.* b +open, but not served now: no running task\n$/);
 });

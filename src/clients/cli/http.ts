@@ -278,18 +278,18 @@ async function readBinding(file: string) {
   throw new Error(`${file} must contain two words for --eab: the key id and the HMAC key`);
 }
 
-/** The output of `weft http enable`. An older manager does not send all fields. Pure. */
+/** The output of `weft http enable`. Pure. */
 export function formatEnabled({
   httpPort,
   proxies,
   withTraefik,
   unable,
-  untrusted = [],
+  untrusted,
   closedPorts = [],
   missingNodes = [],
-  notes = [],
-  routes = [],
-}: Omit<HttpEnabled, "untrusted" | "notes" | "routes"> & Partial<HttpEnabled>): string {
+  notes,
+  routes,
+}: HttpEnabled): string {
   const outcome = closedPorts.length === 0 ? proxiesText(httpPort, proxies) : ", but not all of its ports are open.";
   const lines = [
     `HTTP routing is enabled${outcome}`,

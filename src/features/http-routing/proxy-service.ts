@@ -96,7 +96,7 @@ export function needsTrust({ task }: Pick<ServiceSpec, "task">): boolean {
 
 /**
  * The container of a proxy in its service. Managers and nodes of every release recognise a proxy by exactly this
- * specification, so it must not change. Only nodes up to release 0.2.0 run its commands: see `withSupervisor`.
+ * specification, so it must not change. Nodes do not run its commands: see `withSupervisor`.
  */
 function proxyContainer(settings: ProxySettings): ContainerSpec {
   return create(ContainerSpecSchema, {

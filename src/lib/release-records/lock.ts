@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 
 export const lockHolderLabel = "weft.deploy.holder";
-/** The locks of release 0.4.0 lack it, because their holder's removal looks like any other. */
+/** Managers refuse the removal of a lock with this label while its holder renews it. */
 export const protectedLockLabel = "weft.deploy.protected";
 export const lockExpiryMs = 60_000;
 

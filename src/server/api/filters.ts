@@ -107,6 +107,6 @@ function safePattern(text: string): RegExp {
   try {
     return new RegExp(text);
   } catch {
-    return new RegExp(text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&"));
+    return new RegExp(RegExp.escape(text));
   }
 }

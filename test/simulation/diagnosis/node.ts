@@ -110,7 +110,7 @@ export class ModelNode {
 
   readLinks(): HostLinks {
     const { measured } = this.#links.report();
-    if (measured?.sampling === undefined) throw new Error("the sampler has no figures");
+    if (measured === undefined) throw new Error("the sampler has no figures");
     return {
       ...measured,
       withoutGossip: addresses(this.#gossip.dead),
@@ -354,17 +354,17 @@ export class ModelNode {
 }
 
 function describeTask(task: Task): HostDescription["container"] {
-  const { id, service, address, listensAt, overflows } = task;
+  const { id, service, address, listensAt } = task;
   const endpoint = { network: "net", networkName: "net", driver: "overlay", address, names: [nameOf(task)] };
   const traits = { isUp: true, mtuBytes: overlayMtuBytes, isEncrypted: false, isClosed: false, gossipDigests: [] };
   return {
     id,
     name: nameOf(task),
     isRunning: true,
+    isPaused: false,
     health: "none",
     endpoints: [{ ...endpoint, ...traits, service: { name: service, virtualIp: service === "db" ? virtualIp : null } }],
     listeners: listensAt === undefined ? [] : [{ address: listensAt, port: servicePort }],
-    overflows,
     exposed: service === "db" ? [servicePort] : [],
     resolver: { ndots: 0, search: [] },
   };

@@ -28,8 +28,8 @@ const loggedQuerySchema = z.object({
   records: amountField,
   /** The first addresses among them. */
   addresses: z.array(wordField).readonly(),
-  /** How long the task has waited for the answer. Releases up to 0.7.0 do not report it. */
-  tookMs: amountField.optional(),
+  /** How long the task has waited for the answer. */
+  tookMs: amountField,
 });
 export type LoggedQuery = Readonly<z.infer<typeof loggedQuerySchema>>;
 
@@ -112,7 +112,7 @@ export class QueryLog implements HostQueries {
     }
   }
 
-  #describe(task: QueryingTask, query: Query, answer: Uint8Array): LoggedQuery {
+  #describe(task: QueryingTask, query: Query, answer: Uint8Array): Omit<LoggedQuery, "tookMs"> {
     return {
       timeMs: this.#clock.wall().getTime(),
       task: task.containerName,

@@ -130,7 +130,7 @@ export interface TaskEndpoint extends TaskSettings {
   readonly aliases: readonly string[];
   /** The ports that are published at all addresses; only set on ingress. */
   readonly ingressPorts: readonly ServicePort[];
-  /** Those with `hostRanges`. They are stored apart, because release 0.6.0 would open them everywhere after a downgrade. */
+  /** Those with `hostRanges`. Containers' records have them apart, and `meshPortsOf` joins both lists. */
   readonly limitedPorts?: readonly ServicePort[];
   /** The answers to SRV queries, on all networks except ingress. */
   readonly ports?: readonly ServicePort[];

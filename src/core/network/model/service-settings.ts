@@ -22,7 +22,7 @@ export interface ServiceSettings extends WholeServiceSettings {
   readonly virtualIps: Readonly<Record<string, IpAddress>>;
   /** They lead to the service too, for the clients that have resolved them earlier. */
   readonly formerVirtualIps?: readonly { readonly networkId: string; readonly address: IpAddress }[];
-  /** The name and then the aliases, by network id. Leaders before release 0.5.0 send none. */
+  /** The name and then the aliases, by network id. Settings that this node has stored may lack them. */
   readonly names?: Readonly<Record<string, readonly string[]>>;
   readonly blueGreen?: BlueGreenSettings;
   /** Absent if the leader runs a release without network policy. */

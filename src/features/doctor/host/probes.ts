@@ -10,7 +10,7 @@ import { type ServerTestOptions, testNameServers } from "./test-name-servers.ts"
 /** The part of this host's report of its links that is read here. */
 interface MeasuredLinks {
   readonly links: TriedTunnels["hosts"];
-  readonly sampling?: { readonly figures: readonly SizeFigures[] } | undefined;
+  readonly sampling: { readonly figures: readonly SizeFigures[] };
 }
 
 interface SizeFigures {
@@ -57,7 +57,7 @@ async function tryTunnels(options: ProbeOptions, signal: AbortSignal): Promise<T
   }));
 
   if (tried.every(({ largestBytes }) => largestBytes === mtuBytes)) return { mtuBytes, hosts: tried };
-  const measured = await options.measureLinks().catch(() => ({ links: [] }));
+  const measured = await options.measureLinks().catch(() => ({ links: [], sampling: { figures: [] } }));
   return { mtuBytes, hosts: tried.map((one) => withMeasurement(one, measured, mtuBytes)) };
 }
 
@@ -73,6 +73,6 @@ export function withMeasurement(tried: TriedHost, { links, sampling }: MeasuredL
   if (largestBytes === 0 || tried.largestBytes === mtuBytes) return tried;
 
   // While the limit is being searched, the small probe remains the largest that is known.
-  const isSearching = sampling?.figures.find((link) => link.host === host)?.sizeLimit?.isExact === false;
+  const isSearching = sampling.figures.find((link) => link.host === host)?.sizeLimit?.isExact === false;
   return { host, largestBytes: isSearching ? smallProbeBytes : largestBytes };
 }

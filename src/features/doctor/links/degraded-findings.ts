@@ -116,7 +116,7 @@ function uplinkEvidence(fault: LinkFault): readonly string[] {
 }
 
 function describeUplink({ name, measured }: MeasuredHost): readonly string[] {
-  const uplink = measured?.sampling?.uplink;
+  const uplink = measured?.sampling.uplink;
   if (uplink === undefined) return [];
 
   const megabits = (bytes: number) => Number((bytes / 125_000).toPrecision(2));
@@ -126,7 +126,7 @@ function describeUplink({ name, measured }: MeasuredHost): readonly string[] {
 }
 
 function uplinkName(fault: LinkFault): string {
-  const name = fault.place.kind === "host" ? fault.place.host.measured?.sampling?.uplink?.name : undefined;
+  const name = fault.place.kind === "host" ? fault.place.host.measured?.sampling.uplink?.name : undefined;
   return name ?? "INTERFACE";
 }
 

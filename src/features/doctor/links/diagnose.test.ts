@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseIp } from "../../../lib/base/ip.ts";
+import { type IpAddress, parseIp } from "../../../lib/base/ip.ts";
 import { diagnoseLinks } from "./diagnose.ts";
+import type { LinkFigures } from "./figures.ts";
 import type { LinkReading, MeasuredHost } from "./model.ts";
 
-// These hosts report as 0.6.0 does. sampler.test.ts has those that measure all the time.
+// These hosts report fixed readings. sampler.test.ts has those that measure a simulated network.
 
+const hourMs = 3_600_000;
 const reportOf = (hosts: readonly MeasuredHost[]) => diagnoseLinks(hosts, new Date());
 const addressOf = (number: number) => parseIp(`192.0.2.${number}`);
 
@@ -16,8 +18,15 @@ function silent(number: number): MeasuredHost {
     address: addressOf(number),
     advertised: `198.51.100.${number}`,
     isDown: false,
-    unchecked: "it is old",
+    unchecked: "it does not respond",
   };
+}
+
+function silenceOf(host: IpAddress): LinkFigures {
+  const none = { sent: 0, lost: 0 };
+  const rounds = { rounds: 0, lossyRounds: 0, delayedRounds: 0, slowRounds: 0 };
+  const silence = { forMs: hourMs, probes: 1000, isHostAnswering: false };
+  return { host, small: none, large: none, tcp: none, ...rounds, silence, history: [] };
 }
 
 function host(
@@ -37,6 +46,7 @@ function host(
     ...working,
     ...more,
   }));
+  const figures = links.filter(({ largestBytes }) => largestBytes === 0).map(({ host }) => silenceOf(host));
   const measured = {
     dataPath: addressOf(number),
     dataPort: 4789,
@@ -44,6 +54,8 @@ function host(
     isIngressEncrypted: false,
     links,
     withoutGossip,
+    sampling: { runningMs: hourMs, figures, macs: [], withoutGossipUdp: [] },
+    addressing: { isOutside: false, addresses: [addressOf(number)] },
   };
   return { ...silent(number), unchecked: null, measured };
 }
@@ -69,12 +81,6 @@ test("a link is not ok if ingress is encrypted, because plain VXLAN is then not 
   const [link] = reportOf(hosts).links;
   assert.equal(link?.state, "partly-checked");
   assert.match(link.notes.join(), /Plain VXLAN is not probed/);
-});
-
-test("a link says that an earlier release does not measure loss", () => {
-  const [link] = reportOf([host(1, { 2: {} }), host(2, { 1: {} })]).links;
-  assert.equal(link?.lossPercent, null);
-  assert.match(link.notes.join(), /host1 does not measure loss.*host2 does not measure loss/);
 });
 
 test("one closed firewall is one finding, beside another link's problem", () => {

@@ -120,10 +120,9 @@ function notesOf(link: JudgedLink): readonly string[] {
   return notes;
 }
 
-function noteOnHost({ name, unchecked, isOfStore, measured }: MeasuredHost): readonly string[] {
+function noteOnHost({ name, unchecked, isOfStore }: MeasuredHost): readonly string[] {
   if (isOfStore) return ["With a cluster store, each host measures only its own links"];
   if (unchecked !== null) return [`${name} is not checked: ${unchecked}`];
-  if (measured?.sampling === undefined) return [`${name} does not measure loss: it runs an earlier release`];
   return [];
 }
 

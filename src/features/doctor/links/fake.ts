@@ -77,7 +77,8 @@ export function openFakeHost(number: number, options: FakeHostOptions): FakeHost
     const runningMs = clock.now() - startedAt;
     const sampling = { runningMs, figures, macs: [], uplink: network.uplink?.(address), withoutGossipUdp: [] };
     const ingress = { mtuBytes: fakeMtuBytes, isIngressEncrypted: false };
-    const measured = { dataPath: address, dataPort: 4789, ...ingress, links, withoutGossip: [], sampling };
+    const addressing = { isOutside: false, addresses: [address] };
+    const measured = { dataPath: address, dataPort: 4789, ...ingress, links, withoutGossip: [], sampling, addressing };
     const names = { id: `n${number}`, name: `host${number}` };
     return { ...names, address, advertised: address, isDown: false, unchecked: null, measured };
   };

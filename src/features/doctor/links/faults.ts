@@ -40,7 +40,7 @@ export function faultsAmong(all: readonly JudgedLink[]): readonly LinkFault[] {
 
 /** Whether a host's own queue shows that it sends more than its link carries. */
 export function hasFullQueue({ measured }: MeasuredHost): boolean {
-  return (measured?.sampling?.uplink?.queuedPackets ?? 0) >= minQueuedPackets;
+  return (measured?.sampling.uplink?.queuedPackets ?? 0) >= minQueuedPackets;
 }
 
 interface Evidence {

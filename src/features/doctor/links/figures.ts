@@ -35,8 +35,8 @@ export const figuresSchema = z.object({
   rounds: amount,
   lossyRounds: amount,
   delayedRounds: amount,
-  /** Like `delayedRounds`, but with those that a request's own probes may have delayed. 0.7.0 does not send it. */
-  slowRounds: amount.optional(),
+  /** Like `delayedRounds`, but with those that a request's own probes may have delayed. */
+  slowRounds: amount,
   roundTripMs: amount.optional(),
   /** The range of the latest round trips. */
   fastRoundTripMs: amount.optional(),

@@ -83,7 +83,7 @@ function duplicateCause(fault: LinkFault, address: string): Cause {
   const answers = `ARP requests for it are answered by ${macs.join(" and ")}`;
   const renumber = "give the other machine another address; the switch's table of hardware addresses shows where it is";
 
-  const ownMacs = measured?.sampling?.macs.filter((mac) => macs.includes(mac));
+  const ownMacs = measured?.sampling.macs.filter((mac) => macs.includes(mac));
   if (ownMacs === undefined) {
     return cause("WEFT234", "error", {
       what: `${name} is cut off, and two cards have its address ${address}: one is another machine's, unless it has both`,

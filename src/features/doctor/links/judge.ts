@@ -3,7 +3,7 @@ import type { IpAddress } from "../../../lib/base/ip.ts";
 import { vxlanBytes } from "../host/tunnel-paths.ts";
 import type { LinkFigures } from "./figures.ts";
 import type { HostLinks, LinkReading, MeasuredHost } from "./model.ts";
-import { type Degradation, degradationOf, hasBeenInterrupted, slowRoundsOf } from "./quality.ts";
+import { type Degradation, degradationOf, hasBeenInterrupted } from "./quality.ts";
 
 /** Links with equal problems may have one cause. */
 export type LinkProblem =
@@ -81,7 +81,7 @@ export function judgeLink(from: MeasuredHost, to: MeasuredHost): JudgedLink {
 }
 
 function figuresOf({ measured }: MeasuredHost, other: MeasuredHost): LinkFigures | undefined {
-  return measured?.sampling?.figures.find(({ host }) => host === other.address);
+  return measured?.sampling.figures.find(({ host }) => host === other.address);
 }
 
 function readingOf({ measured }: MeasuredHost, other: MeasuredHost): Reading | undefined {
@@ -98,8 +98,6 @@ function certainReading(own: MeasuredHost, other: MeasuredHost): Reading | undef
 /** Silence is a fault of the link only if the other host is known to be up. */
 function isSilenceCertain(own: MeasuredHost, other: MeasuredHost): boolean {
   if (!isSettled(own) || !isSettled(other)) return false;
-  // Up to 0.6.0, a node only reports whether its probes came back.
-  if (own.measured?.sampling === undefined) return true;
 
   const silence = figuresOf(own, other)?.silence;
   if (silence === undefined || silence.probes < minSilentProbes || silence.forMs < minSilenceMs) return false;
@@ -112,17 +110,17 @@ function isSilenceCertain(own: MeasuredHost, other: MeasuredHost): boolean {
 
 /** A queue delays probes before it is full, and then it can drop all of them for seconds. */
 function hasQueued(own: MeasuredHost, other: MeasuredHost): boolean {
-  return [figuresOf(own, other), figuresOf(other, own)].some((end) => end !== undefined && slowRoundsOf(end) > 0);
+  return [figuresOf(own, other), figuresOf(other, own)].some((end) => end !== undefined && end.slowRounds > 0);
 }
 
 function isSettled({ isNew = false, measured }: MeasuredHost): boolean {
-  return !isNew && (measured?.sampling?.runningMs ?? settleMs) >= settleMs;
+  return !isNew && (measured?.sampling.runningMs ?? settleMs) >= settleMs;
 }
 
 /** A host with several cards on one network answers ARP on all of them, which only its own report can show. */
 function duplicateOf(ends: JudgedLink["ends"], figures: readonly LinkFigures[]): LinkProblem | undefined {
   for (const { address, macs } of figures.flatMap(({ duplicate }) => duplicate ?? [])) {
-    const ownMacs = ends.find((end) => end.address === address)?.measured?.sampling?.macs;
+    const ownMacs = ends.find((end) => end.address === address)?.measured?.sampling.macs;
     const isForeign = ownMacs === undefined || macs.some((mac) => !ownMacs.includes(mac));
     if (isForeign) return { kind: "duplicate-address", address };
   }
@@ -163,8 +161,8 @@ function lacksGossip(from: MeasuredHost, to: MeasuredHost): boolean {
   const isLost = first.withoutGossip.includes(to.advertised) || second.withoutGossip.includes(from.advertised);
   // A busy weftd answers late, which only the other end notices.
   const isUdpBlocked =
-    first.sampling?.withoutGossipUdp.includes(to.advertised) === true &&
-    second.sampling?.withoutGossipUdp.includes(from.advertised) === true;
+    first.sampling.withoutGossipUdp.includes(to.advertised) === true &&
+    second.sampling.withoutGossipUdp.includes(from.advertised) === true;
   return areUnknown || isLost || isUdpBlocked;
 }
 

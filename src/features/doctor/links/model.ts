@@ -47,8 +47,8 @@ export const hostLinksSchema = z.object({
   isIngressEncrypted: z.boolean(),
   links: z.array(readingSchema).max(maxHosts),
   withoutGossip: z.array(text).max(maxHosts),
-  sampling: samplingSchema.optional(),
-  addressing: addressingSchema.optional(),
+  sampling: samplingSchema,
+  addressing: addressingSchema,
 });
 export type HostLinks = z.infer<typeof hostLinksSchema>;
 

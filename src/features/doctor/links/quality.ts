@@ -49,7 +49,7 @@ export function degradationOf(ends: readonly LinkFigures[]): Degradation | undef
   const lossyRounds = Math.max(0, ...troubled.map((end) => end.lossyRounds));
   if (lost < minLost || lossyRounds < minLossyRounds) return undefined;
 
-  const mayBeDelay = troubled.some((end) => slowRoundsOf(end) * 2 >= end.rounds);
+  const mayBeDelay = troubled.some((end) => end.slowRounds * 2 >= end.rounds);
   const mayBeMtu = hasSizeLimit(troubled);
   if (mayBeDelay || mayBeMtu) return undefined;
 
@@ -69,11 +69,6 @@ function isDelayed({ rounds, delayedRounds, trouble }: LinkFigures): boolean {
   return hasLasted && delayedRounds >= minDelayedRounds && delayedRounds >= rounds * minDelayedShare;
 }
 
-/** The rounds that have waited in a queue, whoever has filled it. */
-export function slowRoundsOf({ slowRounds, delayedRounds }: RoundCounts): number {
-  return slowRounds ?? delayedRounds;
-}
-
 export function isMuchSlower(roundTripMs: number, usualMs: number): boolean {
   return roundTripMs - usualMs >= Math.max(minDelayMs, usualMs);
 }
@@ -90,7 +85,7 @@ function isFlapping({ interruptions }: LinkFigures): boolean {
 /** Heavy loss and a full queue drop whole rounds too, but the rounds between those are not clean. */
 export function explainsInterruptions(counts: RoundCounts): boolean {
   // The counts start again with a round that an interruption has hit in part.
-  return Math.max(counts.lossyRounds, slowRoundsOf(counts)) >= Math.max(minLossyRounds, counts.rounds / 2);
+  return Math.max(counts.lossyRounds, counts.slowRounds) >= Math.max(minLossyRounds, counts.rounds / 2);
 }
 
 /**

@@ -104,7 +104,7 @@ test("a lossy link has its rate, its start and its last hour in the report, the 
 
   const [problem] = surveyOfLinks(swarm.reports(), swarm.clock.wall()).problems;
   assert.deepEqual([problem?.key, problem?.what], ["links/loss/n1/n3", what]);
-  const [worst] = gaugesOf(swarm.reports()[0]?.measured?.sampling?.figures ?? []);
+  const [worst] = gaugesOf(swarm.reports()[0]?.measured?.sampling.figures ?? []);
   assert.deepEqual([worst?.peer, worst?.problem?.kind], ["192.0.2.3", "loss"]);
 
   swarm.repair();
@@ -144,7 +144,7 @@ test("a queue that overflows at the end of a request is not taken for a firewall
 
   await swarm.measure();
 
-  const silence = swarm.reports()[0]?.measured?.sampling?.figures[0]?.silence;
+  const silence = swarm.reports()[0]?.measured?.sampling.figures[0]?.silence;
   assert.ok(silence !== undefined && silence.probes >= 60);
   assert.doesNotMatch(swarm.faults().join(), /vxlan-lost/);
 });

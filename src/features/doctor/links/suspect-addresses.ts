@@ -10,7 +10,7 @@ export function suspectsOf({ ends: [a, b], readings }: JudgedLink): readonly Sus
 }
 
 function suspectOf({ name, address, measured }: MeasuredHost, other: MeasuredHost): Suspect | undefined {
-  if (measured?.addressing === undefined || other.measured === undefined) return undefined;
+  if (measured === undefined || other.measured === undefined) return undefined;
   const problem = addressProblemOf(
     { ...measured.addressing, address: measured.dataPath },
     { ...other.measured.addressing, address: other.measured.dataPath },
@@ -18,6 +18,6 @@ function suspectOf({ name, address, measured }: MeasuredHost, other: MeasuredHos
   if (problem === undefined) return undefined;
 
   // An address that answers on another port is the right one. Its NAT may still forward too few ports.
-  const silence = other.measured.sampling?.figures.find(({ host }) => host === address)?.silence;
+  const silence = other.measured.sampling.figures.find(({ host }) => host === address)?.silence;
   return silence?.isHostAnswering === true && problem.kind !== "forwarded" ? undefined : { name, problem };
 }

@@ -55,11 +55,7 @@ export function listens(path: Path): Step {
   const common = { node: to.node, network: networkName };
   const failed = tried.find(({ outcome }) => outcome !== "open");
   if (hasFullQueue(path)) {
-    const dropped = trip.received.refused.overflowed;
-    const count =
-      dropped === undefined
-        ? `${to.container.overflows} connections dropped since it started`
-        : `${dropped} connections dropped during the test`;
+    const count = `${trip.received.refused.overflowed} connections dropped during the test`;
     return bad(name, "WEFT602", {
       ...common,
       what: `${named(to)} accepts new connections too slowly: its queue is full`,
@@ -70,7 +66,7 @@ export function listens(path: Path): Step {
 
   if (failed !== undefined) {
     const connections = `connections from ${nameOf(from)} to port ${failed.port} of ${named(to)}`;
-    const evidence = [listening(to), `none of ${failed.count?.tried ?? 1} has opened`];
+    const evidence = [listening(to), `none of ${failed.count.tried} has opened`];
     const remedy = `look for firewall rules inside ${nameOf(from)} and ${nameOf(to)}, and between their hosts`;
     if (failed.outcome === "silent") {
       const what = `${connections} get no answer, though other packets do`;
@@ -90,10 +86,10 @@ export function listens(path: Path): Step {
 }
 
 /** Whether connections get no answer while the destination's kernel drops some because the queue is full. */
-export function hasFullQueue({ to, shared, trip }: Path): boolean {
-  if (trip === undefined || (trip.received.refused.overflowed ?? to.container.overflows) === 0) return false;
-  return trip.reach.connections.some(({ address, outcome, count }) => {
-    const isSomeSilent = count === undefined ? outcome === "silent" : count.opened + count.refused < count.tried;
+export function hasFullQueue({ shared, trip }: Path): boolean {
+  if (trip === undefined || trip.received.refused.overflowed === 0) return false;
+  return trip.reach.connections.some(({ address, count }) => {
+    const isSomeSilent = count.opened + count.refused < count.tried;
     return address === shared?.to.address && isSomeSilent;
   });
 }
@@ -145,7 +141,7 @@ export function balances(path: Path): Step {
   }
   if (otherTasks === "fail") return untested(name);
 
-  const { tried, opened } = failed.count ?? { tried: 1, opened: 0 };
+  const { tried, opened } = failed.count;
   const common = { node: from.node, network: shared.to.networkName };
   const counted = `port ${failed.port}: ${opened} of ${tried} connections have opened`;
 
@@ -172,10 +168,7 @@ export function balances(path: Path): Step {
 /** A port that always opens at the task's own address, but not at the virtual IP. */
 export function failedAtVirtualIp({ shared, trip }: Path): Connection | undefined {
   const connections = trip?.reach.connections.filter((one) => !isCrowded(trip.reach, one)) ?? [];
-  const failures = ({ outcome, count }: Connection) => {
-    if (count !== undefined) return count.tried - count.opened;
-    return outcome === "open" ? 0 : failuresThatCount;
-  };
+  const failures = ({ count }: Connection) => count.tried - count.opened;
   const opensAtTask = (port: number) =>
     connections.some((one) => one.address === shared?.to.address && one.port === port && failures(one) === 0);
 

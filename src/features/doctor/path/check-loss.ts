@@ -29,7 +29,7 @@ const slowRoundTripMs = 20;
  */
 export function isSteady({ from, to, node, link, reach }: ProbedPath): Step {
   const name = "packet loss";
-  if (reach?.counts === undefined) return untested(name);
+  if (reach === undefined) return untested(name);
 
   const symptoms = [...lostProbes(reach), ...reach.connections.flatMap(lostConnections)];
   const ofLink = link === undefined ? [] : [link.summary];
@@ -55,28 +55,26 @@ export function isSteady({ from, to, node, link, reach }: ProbedPath): Step {
 
 /** A size that never comes back is too large, or the path is cut. Other checks report that. */
 function lostProbes({ counts }: Reach): readonly string[] {
-  return (counts?.sizes ?? [])
+  return counts.sizes
     .filter(({ sent, answered, lost }) => answered > 0 && (lost >= lossesThatCount || answered < sent / 2))
     .map(({ bytes, sent, answered }) => `${sent - answered} of ${sent} probes of ${bytes} bytes got no reply`);
 }
 
 function lostConnections({ address, port, count }: Connection): readonly string[] {
-  if (count === undefined) return [];
   const answered = count.opened + count.refused;
   const silent = count.tried - answered - count.crowded;
   if (answered === 0 || silent < lossesThatCount) return [];
   return [`${silent} of ${count.tried} connections to ${address}:${port} got no answer`];
 }
 
-function confirms({ counts, connections }: Reach, { kind }: LinkFault): boolean {
-  const sizes = counts?.sizes ?? [];
+function confirms({ counts: { sizes }, connections }: Reach, { kind }: LinkFault): boolean {
   const losesProbes = sizes.some(({ answered, lost }) => answered > 0 && lost > 0);
   const isSlow = sizes.some(({ roundTripMs = 0 }) => roundTripMs >= slowRoundTripMs);
-  const losesConnections = connections.some(({ count }) => {
-    return count !== undefined && (count.delayed > 0 || count.opened + count.refused + count.crowded < count.tried);
-  });
+  const losesConnections = connections.some(
+    ({ count }) => count.delayed > 0 || count.opened + count.refused + count.crowded < count.tried,
+  );
 
-  const hasConnected = connections.some(({ count }) => count !== undefined && count.opened + count.refused > 0);
+  const hasConnected = connections.some(({ count }) => count.opened + count.refused > 0);
 
   // With network policy, connections are the only probes.
   const suffers = sizes.length === 0 ? losesConnections : losesProbes;

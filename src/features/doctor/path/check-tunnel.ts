@@ -121,7 +121,7 @@ export function hasValidChecksums(path: Path): Step {
   const { shared, trip } = path;
   if (trip === undefined || shared === undefined) return untested(name);
   const { reach, received } = trip;
-  const unanswered = (reach.counts?.sizes ?? []).reduce((sum, { sent, answered }) => sum + sent - answered, 0);
+  const unanswered = reach.counts.sizes.reduce((sum, { sent, answered }) => sum + sent - answered, 0);
   // Some cards only damage TCP packets, so a connection without a response counts too.
   const isSilent = reach.connections.some(({ outcome }) => outcome === "silent");
   const hasLoss = unanswered > 0 || isSilent || reach.answered.length < reach.sent.length;
@@ -338,7 +338,7 @@ export function carriesLarge(path: Path): Step {
   const largest = Math.max(...trip.reach.sent);
   if (trip.reach.answered.includes(largest)) return ok(name, `${largest} bytes arrive, and replies come back`);
   const [a, b] = trip.received.sizes.includes(largest) ? [to, from] : [from, to];
-  const largestBytes = trip.reach.counts?.largestBytes;
+  const { largestBytes } = trip.reach.counts;
   return bad(name, "WEFT208", {
     what: `packets of ${largest} bytes do not get from ${a.node} to ${b.node}, but smaller ones do`,
     evidence: [

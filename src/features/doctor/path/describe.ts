@@ -17,7 +17,6 @@ import { formatCidr } from "../../../lib/base/ip.ts";
 import { ifUnreadable } from "../../../lib/base/missing.ts";
 import { readListeners } from "../../../lib/base/socket-table.ts";
 import type { Swarm } from "../../../swarm/shared/mod.ts";
-import { netstatValue } from "../host/read.ts";
 import { readResolverSettings } from "./resolver-files.ts";
 import type { DescribedContainer, HostDescription } from "./responses.ts";
 
@@ -85,7 +84,6 @@ async function describeContainer(options: DescribeOptions, record: ContainerReco
     }),
     // The address of the resolver that Weft runs in each container is left out.
     listeners: sockets.filter(({ address }) => address !== "127.0.0.11"),
-    overflows: state.kind === "running" ? await readOverflows(state.pid) : 0,
     exposed: [...new Set([...spec.exposedPorts.flatMap(tcpPort), ...(sandbox?.endpoints ?? []).flatMap(servicePorts)])],
     resolver: await describeResolver(dataRoot, record),
   };
@@ -169,10 +167,6 @@ function tcpPort(exposed: string): readonly number[] {
 /** The ports that a task's service publishes. */
 function servicePorts({ request }: Endpoint): readonly number[] {
   return (request.task?.ports ?? []).filter(({ protocol }) => protocol === "tcp").map(({ targetPort }) => targetPort);
-}
-
-async function readOverflows(pid: number): Promise<number> {
-  return netstatValue((await readOr(`/proc/${pid}/net/netstat`)) ?? "", "TcpExt", "ListenOverflows");
 }
 
 async function describeResolver(dataRoot: string, record: ContainerRecord): Promise<DescribedContainer["resolver"]> {

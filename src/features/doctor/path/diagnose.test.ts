@@ -28,11 +28,11 @@ const container = (name: string, address: typeof webIp): DescribedContainer => (
   id: name,
   name,
   isRunning: true,
+  isPaused: false,
   health: "none",
   endpoints: [endpoint(address, [name])],
   listeners: [{ address: any, port: 5432 }],
   exposed: [5432],
-  overflows: 0,
   resolver: { ndots: 0, search: ["corp.example"] },
 });
 const clockMs = 1_800_000_000_000;
@@ -56,14 +56,18 @@ const to: End = {
   container: container("db", dbIp),
 };
 const frames = { out: 12, in: 12, unexpectedSources: [] };
-const refused = { damaged: 0, undecrypted: 0 };
-const open = { port: 5432, outcome: "open" } as const;
+const refused = { damaged: 0, undecrypted: 0, overflowed: 0 };
+const noReplies = { tried: 12, opened: 0, refused: 0, crowded: 0, delayed: 0 };
+const open = { port: 5432, outcome: "open", count: { ...noReplies, opened: 12 } } as const;
+const closed = { port: 5432, outcome: "refused", count: { ...noReplies, refused: 12 } } as const;
+const silent = { port: 5432, outcome: "silent", count: noReplies } as const;
 const reach: Reach = {
   lookup: { isAnswered: true, addresses: [dbIp] },
   way: { mac: "02:42:0a:00:03:07", host: hostB },
   sealFault: null,
   sent: [100, 1450],
   answered: [100, 1450],
+  counts: { sizes: [] },
   frames,
   refused,
   crowded: [],
@@ -72,7 +76,7 @@ const reach: Reach = {
     { address: virtualIp, ...open },
   ],
 };
-const received: Received = { sizes: [100, 1450], frames, refused };
+const received: Received = { sizes: [100, 1450], frames, refused, stalledMs: 0 };
 const shared = sharedNetwork(from.container, to.container);
 const healthy: Path = { from, to, shared, trip: { reach, received } };
 
@@ -83,7 +87,6 @@ const withTarget = (more: Partial<DescribedContainer>): Partial<Path> => ({
   to: { ...to, container: { ...to.container, ...more } },
 });
 const lost = { answered: [], connections: [] };
-const closed = { port: 5432, outcome: "refused" } as const;
 
 const cut = withTrip({ ...lost, frames }, { sizes: [], frames: { ...frames, in: 0 } });
 const seenAs = (source: string) =>
@@ -109,10 +112,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
   ],
   [
     "WEFT206",
-    withTrip(
-      { connections: [{ address: dbIp, port: 5432, outcome: "silent" }] },
-      { refused: { ...refused, damaged: 12 } },
-    ),
+    withTrip({ connections: [{ address: dbIp, ...silent }] }, { refused: { ...refused, damaged: 12 } }),
     /arrive damaged at node-b/,
   ],
   [
@@ -135,7 +135,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
   [
     "WEFT309",
     withTrip({
-      connections: [{ address: virtualIp, port: 5432, outcome: "silent" }],
+      connections: [{ address: virtualIp, ...silent }],
       crowded: [{ address: virtualIp, port: 5432, connections: 28_232 }],
     }),
     /^web\.1 \(node-a\) has no source port left for another connection to 10\.0\.3\.2:5432$/,
@@ -196,11 +196,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
     { shared: shared && { ...shared, to: { ...shared.to, isUp: false } }, trip: undefined },
     /interface of db/,
   ],
-  [
-    "WEFT213",
-    withTrip({ connections: [{ address: dbIp, port: 5432, outcome: "silent" }] }),
-    /port 5432 of db .* get no answer/,
-  ],
+  ["WEFT213", withTrip({ connections: [{ address: dbIp, ...silent }] }), /port 5432 of db .* get no answer/],
   [
     "WEFT215",
     { to: { ...to, node: "node-a" }, ...withTrip(lost, { sizes: [] }) },
@@ -217,10 +213,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
   ["WEFT504", withTrip({ sealFault: "no key yet" }), /encrypted network "shop": no key yet/],
   [
     "WEFT602",
-    {
-      ...withTarget({ overflows: 7 }),
-      ...withTrip({ connections: [{ address: dbIp, port: 5432, outcome: "silent" }] }),
-    },
+    withTrip({ connections: [{ address: dbIp, ...silent }] }, { refused: { ...refused, overflowed: 7 } }),
     /db \(node-b\) accepts new connections too slowly/,
   ],
   [
@@ -281,7 +274,7 @@ describe("diagnosePath()", () => {
 
   const codesOf = (change: Partial<Path>) => diagnosePath({ ...healthy, ...change }).findings.map(({ code }) => code);
   const lossy = { sizes: [100, 1450].map((bytes) => ({ bytes, sent: 100, answered: 81, lost: 19 })) };
-  const unanswered = [{ address: dbIp, port: 5432, outcome: "silent" as const }];
+  const unanswered = [{ address: dbIp, ...silent }];
   const finding = {
     code: "WEFT230",
     severity: "error",

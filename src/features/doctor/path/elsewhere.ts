@@ -154,7 +154,7 @@ function carriesLarge({ from, to, reach }: RemotePath): Step {
   if (!reach.answered.includes(smallProbeBytes)) return untested(name);
   if (reach.answered.includes(largest)) return ok(name, `${largest} bytes arrive, and replies come back`);
 
-  const largestBytes = reach.counts?.largestBytes;
+  const { largestBytes } = reach.counts;
   return bad(name, "WEFT208", {
     what: `packets of ${largest} bytes get lost between ${from.node} and ${to.host}, but smaller ones arrive`,
     evidence: largestBytes ? [`the largest that came back had ${largestBytes} bytes`] : [],

@@ -283,7 +283,7 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
         ...probed,
         crowded: await Promise.all(
           probed.connections
-            .filter(({ count }) => count !== undefined && count.crowded === count.tried)
+            .filter(({ count }) => count.crowded === count.tried)
             .map(async (to) => ({
               address: to.address,
               port: to.port,

@@ -21,8 +21,8 @@ export const descriptionSchema = z.object({
       id: shortText,
       name: shortText,
       isRunning: z.boolean(),
-      /** A paused container does not count as running. Releases up to 0.6.0 do not send it. */
-      isPaused: z.boolean().optional(),
+      /** A paused container does not count as running. */
+      isPaused: z.boolean(),
       health: z.enum(["none", "starting", "healthy", "unhealthy"]),
       /** Only on networks where containers reach each other. */
       endpoints: z.array(
@@ -45,10 +45,6 @@ export const descriptionSchema = z.object({
       ),
       /** The TCP sockets that listen. */
       listeners: z.array(z.object({ address: ip, port })).max(1000),
-      /**
-       * The number of new connections dropped since the container's start, because the application did not accept them.
-       */
-      overflows: z.int().default(0),
       /** The TCP ports that the image or its user has named. */
       exposed: z.array(port).max(1000),
       /** Names with fewer dots than `ndots` are first searched in each domain of `search`. */
@@ -67,7 +63,7 @@ export const descriptionSchema = z.object({
   filtersBridged: z.boolean().default(false),
   /** The maker of the machine, as its firmware names it. */
   vendor: shortText.default(""),
-  /** The MTU of the interface with the data path address. Releases up to 0.3.0 do not send it. */
+  /** The MTU of the interface with the data path address. */
   linkMtuBytes: z.int().optional(),
   /** Missing if the host has no WireGuard tunnels. */
   underlay: hostTunnelsMessage.optional(),
@@ -100,18 +96,16 @@ export function framesMessageOf({ unexpectedSources, ...counts }: z.infer<typeof
 export type AsSent<T extends Reach | Received> = Omit<T, "frames"> & { readonly frames: FramesMessage | null };
 
 /** The packets that this host has refused during the examination. */
-const refusedSchema = z
-  .object({
-    /** The number of packets with a wrong checksum. */
-    damaged: z.int(),
-    /** The number of IPsec packets that no key could decrypt. */
-    undecrypted: z.int(),
-    /** The number of connections that found the application's queue full. Releases up to 0.6.0 do not send it. */
-    overflowed: z.int().optional(),
-  })
-  .default({ damaged: 0, undecrypted: 0 });
+const refusedSchema = z.object({
+  /** The number of packets with a wrong checksum. */
+  damaged: z.int(),
+  /** The number of IPsec packets that no key could decrypt. */
+  undecrypted: z.int(),
+  /** The number of connections that found the application's queue full. */
+  overflowed: z.int(),
+});
 
-// probe-series.ts explains the counts. Releases up to 0.6.0 do not send them, and try only a few times.
+// probe-series.ts explains the counts.
 const amount = z.int().nonnegative();
 
 const connectionSchema = z.object({
@@ -119,7 +113,7 @@ const connectionSchema = z.object({
   port,
   /** The best outcome of all attempts. */
   outcome: z.enum(["open", "refused", "silent"]),
-  count: z.object({ tried: amount, opened: amount, refused: amount, crowded: amount, delayed: amount }).optional(),
+  count: z.object({ tried: amount, opened: amount, refused: amount, crowded: amount, delayed: amount }),
 });
 export type Connection = z.infer<typeof connectionSchema>;
 
@@ -140,14 +134,14 @@ export const reachSchema = z.object({
   lookup: z.object({ isAnswered: z.boolean(), addresses: z.array(ip) }).optional(),
   /** For overlays: what the kernel knows about the way to the other container. */
   way: orNull(z.object({ mac: orNull(shortText), host: orNull(ip) })),
-  /** For overlays between two hosts. Releases up to 0.3.0 do not send it. */
+  /** For overlays between two hosts. */
   direct: z.object({ state: z.enum(["used", "possible", "unused"]), reason: z.string() }).optional(),
   /** For encrypted networks: the reason why nothing is sent to the other host. */
   sealFault: orNull(shortText),
   /** The sizes of the probes that were sent and answered, in bytes of the whole packet. */
   sent: z.array(z.int()),
   answered: z.array(z.int()),
-  counts: countsSchema.optional(),
+  counts: countsSchema,
   connections: z.array(connectionSchema),
   frames: orNull(framesSchema),
   refused: refusedSchema,
@@ -162,7 +156,7 @@ export const receivedSchema = z.object({
   sizes: z.array(z.int()),
   frames: orNull(framesSchema),
   refused: refusedSchema,
-  /** The longest time in which weftd could not reply. Releases up to 0.6.0 do not send it. */
-  stalledMs: z.number().optional(),
+  /** The longest time in which weftd could not reply. */
+  stalledMs: z.number(),
 });
 export type Received = z.infer<typeof receivedSchema>;

@@ -67,8 +67,8 @@ export async function connectToAllowedPorts(
 
 /** Probes that have arrived, and whose replies the receiver has held back, say nothing about the network. */
 function isAnsweredLate({ reach, received }: Trip): boolean {
-  const hasStalled = (received.stalledMs ?? 0) >= efforts.thorough.timeoutMs / 2;
-  const lacksReplies = reach.counts?.sizes.some(({ sent, answered, lost }) => answered + lost < sent) ?? true;
+  const hasStalled = received.stalledMs >= efforts.thorough.timeoutMs / 2;
+  const lacksReplies = reach.counts.sizes.some(({ sent, answered, lost }) => answered + lost < sent);
   return hasStalled && lacksReplies && received.sizes.length > 0;
 }
 

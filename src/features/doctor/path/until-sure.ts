@@ -36,7 +36,7 @@ export function isFlawless(
   return (
     (lookup === undefined || lookup.addresses.some((one) => one === address)) &&
     answered.length === sent.length &&
-    (counts?.sizes ?? []).every((size) => size.answered === size.sent) &&
+    counts.sizes.every((size) => size.answered === size.sent) &&
     connections.every(({ outcome }) => outcome === "open")
   );
 }

@@ -112,7 +112,7 @@ export type NetworkDoctorReport = JsonOf<typeof networkReport>;
 
 const pathEnd = namedObject("PathEnd", {
   container: z.string(),
-  name: z.string().optional().describe("The name in the texts, without a task's ID. Missing up to release 0.6.0."),
+  name: z.string().optional().describe("The name in the texts, without a task's ID."),
   node: z.string(),
 });
 export type PathEnd = JsonOf<typeof pathEnd>;
@@ -138,9 +138,7 @@ export const pathReport = namedObject("PathReport", {
   callers: z
     .array(testedCaller)
     .optional()
-    .describe(
-      "Each source, if there are several or the destination is an outside server. Missing up to release 0.7.0.",
-    ),
+    .describe("Each source, if there are several or the destination is an outside server."),
   untried: z
     .string()
     .nullable()

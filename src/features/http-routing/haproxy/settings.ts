@@ -76,9 +76,8 @@ const settingsMessage = messageOf<
   ProxySettings & { readonly trustedIpv6?: readonly string[]; readonly trustedWords?: readonly string[] }
 >({
   ...settingsFields,
-  // Releases up to 0.3.0 would not recognise a proxy with these in `trusted`.
+  // The label has these two parts of `trusted` apart.
   trustedIpv6: settingsFields.trusted.exactOptional(),
-  // The same goes for releases up to 0.7.0.
   trustedWords: settingsFields.trusted.exactOptional(),
   entryPoints: settingsFields.entryPoints.exactOptional(),
   followsTraefik: z.literal(true).exactOptional(),
@@ -88,7 +87,7 @@ const settingsMessage = messageOf<
     .exactOptional(),
 });
 
-/** Release 0.2.0 would serve Traefik's routers without its settings, so the label tells it not to read them. */
+/** The same settings must give the label that is stored, or `weft http enable` would replace the proxies. */
 export function formatSettings(settings: ProxySettings): string {
   const { trusted = [], ...newer } = Object.groupBy(settings.trusted, (one) => {
     if (one === "host") return "trustedWords";

@@ -8,8 +8,10 @@ import { LabelError, parseFlag, parseHeaderName, parsePort, parseTarget } from "
 /** Labels of a router and its service that are followed or have no effect here. */
 const followed = [
   /^http\.routers\.[^.]+\.(entrypoints|service|rule|middlewares|tls|tls\.certresolver|tls\.domains\[\d+\]\.(main|sans))$/,
+  /^http\.routers\.[^.]+\.(priority|rulesyntax|tls\.only13|observability\..+)$/,
   /^http\.services\.[^.]+\.loadbalancer\.(server\.(port|scheme)|passhostheader)$/,
-  /^http\.services\.[^.]+\.loadbalancer\.sticky\.cookie(\.(name|httponly|secure|samesite))?$/,
+  /^http\.services\.[^.]+\.loadbalancer\.(healthcheck\..+|responseforwarding\.flushinterval|sticky)$/,
+  /^http\.services\.[^.]+\.loadbalancer\.sticky\.cookie(\.(name|httponly|secure|samesite|maxage|path))?$/,
 ];
 
 /** @throws if this router or its service has labels that are not followed. */

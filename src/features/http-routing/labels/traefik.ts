@@ -198,10 +198,6 @@ function reachOf(router: Router, rule: string, proxies: Listening): Reach {
   };
 }
 
-/** The labels that release 0.2.0 did not follow. */
-const newerLabels =
-  /^http\.(routers\.[^.]+\.(priority|rulesyntax|tls\.only13|observability\..+)|services\.[^.]+\.loadbalancer\.(healthcheck\..+|responseforwarding\.flushinterval|sticky|sticky\.cookie\.(maxage|path)))$/;
-
 function destinationOf(router: string, scope: Scope): Destination {
   const { facts, labels } = scope;
   const own = `http.routers.${router}`;
@@ -212,7 +208,7 @@ function destinationOf(router: string, scope: Scope): Destination {
   ];
   checkChain(middlewares);
   const service = namesFrom(labels.get(`${own}.service`))[0] === noop ? noop : serviceOf(labels, router);
-  refuseOthers(new Map([...labels].filter(([label]) => !newerLabels.test(label))), router, service);
+  refuseOthers(labels, router, service);
   if (service === noop) return { ...withoutTasks, middlewares };
   const { options, ...target } = readTarget(facts, labels, service);
   const healthCheck = readHealthCheck(labels, service);

@@ -82,12 +82,26 @@ function ruleOf({ name, labels }: Router): string {
   return labels.get(`http.routers.${name}.rule`) ?? "";
 }
 
+/** The labels of a router and of its service that are followed today, and were not by 0.2.0. */
+const laterLabels = {
+  router: /^(priority|rulesyntax|tls\.only13|observability\..+)$/,
+  service: /^loadbalancer\.(healthcheck\..+|responseforwarding\.flushinterval|sticky|sticky\.cookie\.(maxage|path))$/,
+};
+
+function hasLaterLabel({ name, labels }: Router, service: string): boolean {
+  const has = (prefix: string, pattern: RegExp) =>
+    labels.keys().some((label) => label.startsWith(prefix) && pattern.test(label.slice(prefix.length)));
+  return has(`http.routers.${name}.`, laterLabels.router) || has(`http.services.${service}.`, laterLabels.service);
+}
+
 /** Whether it has only hosts and a path, and no middleware but one that leads to HTTPS or takes that path off. */
 function isPlain(router: Router): boolean {
   const { name, labels } = router;
   try {
     const { path } = matchOf(router);
-    refuseOthers(labels, name, serviceOf(labels, name));
+    const service = serviceOf(labels, name);
+    refuseOthers(labels, name, service);
+    if (hasLaterLabel(router, service)) return false;
     return namesFrom(labels.get(`http.routers.${name}.middlewares`)).every((one) => isHarmless(labels, one, path));
   } catch (error) {
     if (error instanceof TypeError) throw error;

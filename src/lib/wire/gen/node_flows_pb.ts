@@ -54,7 +54,7 @@ export type QueryFlowsResponse = Message<"weft.node.QueryFlowsResponse"> & {
   current: Flow[];
 
   /**
-   * False if they were not requested, and from release 0.2.0.
+   * False if they were not requested.
    *
    * @generated from field: bool has_current = 3;
    */

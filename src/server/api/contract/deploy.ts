@@ -34,7 +34,7 @@ export const deployOperations = {
           }),
         )
         .optional()
-        .describe("What visitors meet when the tasks are replaced. Releases up to 0.5.0 do not send it."),
+        .describe("What visitors meet when the tasks are replaced."),
       networkProblems: z
         .array(
           z.object({
@@ -44,7 +44,7 @@ export const deployOperations = {
           }),
         )
         .optional()
-        .describe("Settings that are refused or have no effect, each once. Releases up to 0.6.0 do not send them."),
+        .describe("Settings that are refused or have no effect, each once."),
       portWarnings: z
         .array(
           z.object({
@@ -53,9 +53,7 @@ export const deployOperations = {
           }),
         )
         .optional()
-        .describe(
-          "Ports that may be open at more or fewer addresses than meant. Releases up to 0.6.0 do not send them.",
-        ),
+        .describe("Ports that may be open at more or fewer addresses than meant."),
     }),
   },
   "GET /weft/deploy/image": {
@@ -64,7 +62,7 @@ export const deployOperations = {
     response: z.object({
       digest: z.string().describe("Such as `sha256:…`."),
       volumes: z.array(z.string()).describe("The paths of its `VOLUME`s."),
-      variables: z.array(z.string()).optional().describe("As `NAME=VALUE`. Releases up to 0.6.0 do not send them."),
+      variables: z.array(z.string()).optional().describe("As `NAME=VALUE`."),
       platforms: z
         .array(
           z.object({
@@ -73,7 +71,7 @@ export const deployOperations = {
           }),
         )
         .optional()
-        .describe("Those for which it exists. Releases up to 0.7.0 do not send them."),
+        .describe("Those for which it exists."),
     }),
   },
   "POST /weft/deploy/pull": {

@@ -15,10 +15,7 @@ const routeReport = namedObject("RouteReport", {
     .optional()
     .describe("Whether the certificate is not valid now, or its last order has failed."),
   checkedBy: z.number().optional().describe("The number of proxies that have reported their state."),
-  protection: z
-    .string()
-    .optional()
-    .describe("Such as `password` or `sign-in by auth`; empty for none. Releases up to 0.3.0 do not send it."),
+  protection: z.string().optional().describe("Such as `password` or `sign-in by auth`; empty for none."),
   needsHttps: z.boolean().optional().describe("Set if its password needs HTTPS, and it has no certificate."),
   leadsTo: z.string().describe("The address to which requests are redirected; empty if they are served."),
   fault: z.string().describe("Why the route is not served; empty if it is."),
@@ -33,7 +30,7 @@ const routeReport = namedObject("RouteReport", {
     .string()
     .optional()
     .describe(
-      "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `failing`, `some-proxies`, or empty. Release 0.2.0 does not send it.",
+      "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `failing`, `some-proxies`, or empty.",
     ),
 });
 
@@ -88,12 +85,8 @@ const httpStatus = namedObject("HttpStatus", {
   unusableCertificates: z
     .array(z.object({ secrets: z.array(z.string()), reason: z.string().describe("Why it cannot be used.") }))
     .optional()
-    .describe(
-      "The certificates that cannot be used, by the names of their secrets. Releases up to 0.5.0 do not send it.",
-    ),
-  closedPorts: closedPorts.describe(
-    "The proxies' ports that a node could not open. Releases up to 0.7.0 do not send it.",
-  ),
+    .describe("The certificates that cannot be used, by the names of their secrets."),
+  closedPorts: closedPorts.describe("The proxies' ports that a node could not open."),
   missingNodes: z.array(missingNode).optional().describe("The nodes whose proxies or ports were not checked."),
 });
 export type HttpStatus = JsonOf<typeof httpStatus>;
@@ -124,10 +117,7 @@ export type HttpTraffic = JsonOf<typeof httpTraffic>;
 
 const httpEnabled = namedObject("HttpEnabled", {
   httpPort: z.number().describe("The port for HTTP on every node."),
-  proxies: z
-    .number()
-    .optional()
-    .describe("With `wait`: the number of proxies that run with the settings. Releases up to 0.3.0 do not wait."),
+  proxies: z.number().optional().describe("With `wait`: the number of proxies that run with the settings."),
   closedPorts: closedPorts.describe("With `wait`: the ports that a node could not open, as in `GET /weft/http`."),
   missingNodes: z.array(missingNode).optional().describe("With `wait`: the nodes whose ports were not checked."),
   withTraefik: z.array(z.string()).describe("Services that have Traefik labels, while reading them is disabled."),

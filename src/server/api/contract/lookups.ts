@@ -43,7 +43,7 @@ const dnsQuery = namedObject("DnsQuery", {
   status: z.string().describe("The response code, such as `NOERROR`, `NXDOMAIN` or `SERVFAIL`."),
   records: z.number().describe("The number of records in the answer."),
   addresses: z.array(z.string()).describe("The first eight addresses among them."),
-  tookMs: z.number().optional().describe("How long the task has waited. Nodes up to release 0.7.0 do not report it."),
+  tookMs: z.number().optional().describe("How long the task has waited."),
 });
 export type DnsQuery = JsonOf<typeof dnsQuery>;
 

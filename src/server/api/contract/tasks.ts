@@ -17,10 +17,7 @@ const listedTask = namedObject("ListedTask", {
   slot: z.number().nullable().describe("null in a global service."),
   node: z.string().nullable().describe("The host name of its node; null until it has one."),
   containerId: z.string().nullable().describe("Null until it has a container."),
-  addresses: z
-    .array(z.string())
-    .optional()
-    .describe("Its addresses on the swarm's networks. Releases up to 0.7.0 do not send them."),
+  addresses: z.array(z.string()).optional().describe("Its addresses on the swarm's networks."),
   state: z
     .string()
     .describe("As in Docker's API, such as `pending` or `running`. If the node is down, the last known state."),
@@ -28,13 +25,8 @@ const listedTask = namedObject("ListedTask", {
   recentFailures: z
     .number()
     .describe("How many retained tasks of its slot and spec have failed in the last 10 minutes."),
-  isIdle: z
-    .boolean()
-    .optional()
-    .describe(
-      "Whether a blue-green update gives the traffic to the other release. Releases up to 0.5.0 do not send it.",
-    ),
-  isCrashLoop: z.boolean().optional().describe("Whether its slot keeps failing. Releases up to 0.5.0 do not send it."),
+  isIdle: z.boolean().optional().describe("Whether a blue-green update gives the traffic to the other release."),
+  isCrashLoop: z.boolean().optional().describe("Whether its slot keeps failing."),
   usage: taskUsage
     .nullable()
     .describe("null unless it was requested, the container is running, and its node responded."),

@@ -37,10 +37,7 @@ const nodeTunnels = namedObject("NodeTunnels", {
   name: z.string().describe("The node's host name."),
   tunnels: hostTunnels.nullable().describe("Null if the node did not report them."),
   unknown: z.string().describe("Why the node did not report its tunnels; empty if it did."),
-  unknownCode: z
-    .string()
-    .optional()
-    .describe("The same as a code: `down`, `opening`, `failed`, or empty. Release 0.2.0 does not send it."),
+  unknownCode: z.string().optional().describe("The same as a code: `down`, `opening`, `failed`, or empty."),
 });
 export type NodeTunnels = JsonOf<typeof nodeTunnels>;
 

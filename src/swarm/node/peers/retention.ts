@@ -60,8 +60,8 @@ export class Retention implements Disposable {
   [Symbol.dispose](): void {
     this.#listeners.dispose();
     this.setWatching(false);
-    // Release 0.3.0 does not read the journal.
-    if (this.#changeCount > 0) this.#save();
+    // Nothing was appended since a write has failed.
+    if (!this.#isSaved && this.#changeCount > 0) this.#save();
   }
 
   #setWatched(host: IpAddress, isAbsent: boolean): void {

@@ -38,7 +38,7 @@ test("a task's limited ports are sent and stored apart from the others", () => {
   const task = endpoints[0]?.task;
   assert.deepEqual(numbersOf(task?.ingressPorts), [80]);
   assert.partialDeepStrictEqual(task?.limitedPorts, [{ publishedPort: 81, hostRanges }]);
-  assert.partialDeepStrictEqual(publish, [{ hostPortFirst: 82, hostAddress: "127.0.0.1", hostRanges }]);
+  assert.partialDeepStrictEqual(publish, [{ hostPortFirst: 82, hostRanges }]);
 });
 
 test("gossip has them in a field of their own", () => {

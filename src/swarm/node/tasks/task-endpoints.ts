@@ -7,7 +7,7 @@ import {
   type TaskEndpoint,
 } from "../../../core/network/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { parseCidr, parseIp, tryParseCidr } from "../../../lib/base/ip.ts";
+import { parseCidr, tryParseCidr } from "../../../lib/base/ip.ts";
 import type { NetworkAttachment, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { PortConfig } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { limitOf, portsOfAssigned } from "../../shared/limited-ports.ts";
@@ -65,8 +65,7 @@ function publishOf({ serviceAnnotations }: Task, port: PortConfig): PortPublish 
     hostAddress: undefined,
     hostPortFirst: port.publishedPort,
     hostPortLast: port.publishedPort,
-    // After a downgrade, release 0.6.0 reads only the address.
-    ...(hostRanges && { hostRanges, hostAddress: parseIp("127.0.0.1") }),
+    ...(hostRanges && { hostRanges }),
   };
 }
 

@@ -90,8 +90,8 @@ export interface RestoredVolumes extends Pick<RestorePlan, "sourceId" | "nodeId"
   readonly volumes: readonly {
     readonly name: string;
     readonly restoredAs: string;
-    /** When the snapshot was made, or the copy superseded. Managers of 0.4.0 do not send it. */
-    readonly savedAtMs?: number | undefined;
+    /** When the snapshot was made, or the copy superseded. */
+    readonly savedAtMs: number;
     readonly services: readonly string[];
   }[];
 }

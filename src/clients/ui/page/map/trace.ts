@@ -151,9 +151,8 @@ export function withOtherTasks(
       .filter(({ service, task }) => [service?.name, `${service?.name}.${task.slot || task.node}`].includes(term))
       .map(({ task }) => task.node),
   );
-  // The doctor tests from one task of the source. Up to 0.6.0, it also tests only one task of the destination.
-  const hasUntested = sources.length > 1 || (destinations.length > 1 && tested === undefined);
-  if (!hasUntested) return { ...trace, hops };
+  // The doctor tests from one task of the source.
+  if (sources.length <= 1) return { ...trace, hops };
 
   const near = new Set([...sources, trace.ends[0]?.node]);
   const far = new Set([...destinations, trace.ends[1]?.node]);

@@ -82,7 +82,8 @@ export function portOptions(ports: RemotePorts): Readonly<Record<string, unknown
       Proto: protocolNumbers[port.protocol],
       IP: "",
       Port: port.containerPort,
-      HostIP: port.hostAddress ?? "",
+      // A plugin knows no ranges, and must not open such a port at every address.
+      HostIP: port.hostRanges === undefined ? (port.hostAddress ?? "") : "127.0.0.1",
       HostPort: port.hostPortFirst,
       HostPortEnd: port.hostPortLast,
     })),

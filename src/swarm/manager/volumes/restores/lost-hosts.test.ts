@@ -41,7 +41,11 @@ test(
     putNode(draft, "n2");
     assert.throws(plan, /constraint/, "the node still has the files");
     putNode(draft, "n2", { state: NodeStatus_State.DOWN });
-    switchToRestored(draft, { ...plan(), volumes: [{ name: "data", restoredAs: "new", services: ["db"] }] }, "id");
+    switchToRestored(
+      draft,
+      { ...plan(), volumes: [{ name: "data", restoredAs: "new", savedAtMs: 0, services: ["db"] }] },
+      "id",
+    );
     assert.deepEqual(
       ["db", "logs", "placed"].map((name) => pinOf(draft, name)),
       ["node.id==n3", "node.id==n3", "node.id==n2"],

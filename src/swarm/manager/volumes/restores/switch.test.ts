@@ -33,7 +33,11 @@ import { rebindVolume } from "../rebind.ts";
 import { switchToRestored, untilRestored } from "./switch.ts";
 
 function restored({ sourceId = "n1", nodeId = "n1", services = ["db"], names = ["data"], tag = "r" } = {}) {
-  return { sourceId, nodeId, volumes: names.map((name) => ({ name, restoredAs: `${name}.${tag}`, services })) };
+  return {
+    sourceId,
+    nodeId,
+    volumes: names.map((name) => ({ name, restoredAs: `${name}.${tag}`, savedAtMs: 0, services })),
+  };
 }
 
 function switchTo(draft: Draft, changes?: Parameters<typeof restored>[0]): string {

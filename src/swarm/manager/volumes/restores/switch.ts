@@ -39,7 +39,7 @@ export function switchToRestored(draft: Draft, { sourceId, nodeId, volumes }: Re
     const stacks = new Set([...servicesOf(draft, bindings).values()].flatMap((service) => stackOf(service) ?? []));
     for (const stack of stacks) {
       movePinnedServices(draft, stack, { sourceId, nodeId });
-      if (savedAtMs !== undefined) markOutdatedJobs(draft, stack, savedAtMs);
+      markOutdatedJobs(draft, stack, savedAtMs);
     }
     for (const service of servicesOf(draft, bindings).values()) {
       followTasks(draft, service.id);
