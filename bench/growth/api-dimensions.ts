@@ -1,8 +1,8 @@
 // A dimension for each list and map in the bodies of Docker's API. A new field of a schema is measured without a change here.
 
 import type * as z from "zod";
+import { limitOf } from "../../src/lib/api/list-sizes.ts";
 import { containerBody } from "../../src/server/api/parse/container-body.ts";
-import { limitOf } from "../../src/server/api/parse/list-sizes.ts";
 import { networkBody } from "../../src/server/api/parse/network.ts";
 import { secretBody } from "../../src/server/api/parse/secret.ts";
 import { serviceBody } from "../../src/server/api/parse/service.ts";

@@ -1,7 +1,7 @@
 // The contract of the routes below /weft as JSON Schema, from which the other files of this folder work.
 import * as z from "zod";
+import type { Operation } from "../../src/lib/api/schema.ts";
 import { operations } from "../../src/server/api/contract/operations.ts";
-import type { Operation } from "../../src/server/api/contract/schema.ts";
 
 export type Schema = z.core.JSONSchema.JSONSchema;
 

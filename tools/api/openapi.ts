@@ -1,9 +1,9 @@
 import { stringify } from "yaml";
 import * as z from "zod";
+import { namedObject, type Operation } from "../../src/lib/api/schema.ts";
 import { errorCodes } from "../../src/lib/base/errors.ts";
 import { packageVersion } from "../../src/lib/base/installation.ts";
 import { splitRoute } from "../../src/server/api/contract/mod.ts";
-import { namedObject, type Operation } from "../../src/server/api/contract/schema.ts";
 import { contract, fieldsOf, SchemaConverter } from "./json-schema.ts";
 
 const error = namedObject("Error", { message: z.string(), code: z.enum(errorCodes).optional() });

@@ -1,6 +1,6 @@
 import type * as z from "zod";
-import type { Operation } from "../../src/server/api/contract/schema.ts";
-import { statuses } from "../../src/server/api/errors.ts";
+import { statuses } from "../../src/lib/api/errors.ts";
+import type { Operation } from "../../src/lib/api/schema.ts";
 import { type Example, readExamples } from "./examples.ts";
 import {
   asSchema,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as z from "zod";
-import type { Operation } from "../../src/server/api/contract/schema.ts";
+import type { Operation } from "../../src/lib/api/schema.ts";
 import { contract } from "./json-schema.ts";
 import { guaranteesOf, readReleased } from "./released.ts";
 

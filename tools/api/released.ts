@@ -1,6 +1,6 @@
 // Lists what clients can rely on below /weft. Run as a program at a release, it adds the new lines to released.txt.
 import { readFileSync, writeFileSync } from "node:fs";
-import type { Operation } from "../../src/server/api/contract/schema.ts";
+import type { Operation } from "../../src/lib/api/schema.ts";
 import { contract, descendantsOf, fieldsOf, SchemaConverter, valuesOf, variantsOf } from "./json-schema.ts";
 
 const file = new URL("released.txt", import.meta.url);

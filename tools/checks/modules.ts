@@ -23,7 +23,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   swarm: ["node", "manager", "shared"],
   core: ["cluster-store", "engine", "data-root", "underlay", "network", "gossip", "kernel"],
-  lib: ["store", "wire", "release-rules", "release-records", "problems", "base"],
+  lib: ["api", "store", "wire", "release-rules", "release-records", "problems", "base"],
 };
 
 export const modules = Object.entries(layers).flatMap(([layer, names]) => names.map((name) => `${layer}/${name}`));
@@ -35,10 +35,10 @@ export function moduleOf(path: string): string | undefined {
 }
 
 /**
- * Modules whose files may all be imported, because they are libraries: base, and the codecs and generated modules of
+ * Modules whose files may all be imported, because they are libraries: api, base, and the codecs and generated modules of
  * wire.
  */
-export const open = new Set(["lib/base", "lib/wire"]);
+export const open = new Set(["lib/api", "lib/base", "lib/wire"]);
 /** Modules whose files may all be imported, but only by these other modules. */
 export const openTo: Readonly<Record<string, readonly string[]>> = {
   "swarm/shared": ["swarm/node", "swarm/manager", "clients/take-over"],

@@ -8,9 +8,9 @@ import {
   services,
   specOf,
 } from "../../swarm/manager/control/testing-services.ts";
-import { edgeFeature } from "./feature.ts";
+import { edgeSwarmHooks } from "./swarm-hooks.ts";
 
-beforeEach(() => openServices([edgeFeature]));
+beforeEach(() => openServices([edgeSwarmHooks]));
 
 function createLabelled(labels: Record<string, string>) {
   return services.createService(specOf("web", { spec: { annotations: { name: "web", labels } } }));

@@ -5,10 +5,10 @@
  */
 
 export { type Edge, type EdgeApi, type EdgeReport, openEdge } from "./edge.ts";
-export { edgeFeature } from "./feature.ts";
 export type { AddressStatus } from "./floating/address-control.ts";
 export { edgeLabelWarnings, unknownGatewayWarnings, unsupportedNodesWarning } from "./label-warnings.ts";
 export type { PeerStatus } from "./peers/model.ts";
 export { addressProgramKind } from "./resources/address-program.ts";
 export { floatingAddressKind } from "./resources/floating-address.ts";
 export { peerKind } from "./resources/peer.ts";
+export { edgeSwarmHooks } from "./swarm-hooks.ts";

@@ -7,13 +7,13 @@ import { SecretSchema, TaskSchema } from "../../lib/wire/gen/swarm_objects_pb.ts
 import { TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
 import { objects, openServices, services, specOf } from "../../swarm/manager/control/testing-services.ts";
 import type { NodeFeed } from "../../swarm/shared/mod.ts";
-import { httpRoutingFeature } from "./feature.ts";
 import { defaultSettings } from "./haproxy/settings.ts";
 import { routingObjectsIn } from "./protection/route-openings.ts";
 import { proxyService } from "./proxy-service.ts";
 import { ReceivedRoutes } from "./received-routes.ts";
+import { httpRoutingSwarmHooks } from "./swarm-hooks.ts";
 
-const features = [httpRoutingFeature(new ReceivedRoutes(silentLog))];
+const features = [httpRoutingSwarmHooks(new ReceivedRoutes(silentLog))];
 
 test("a secret that is for managers only is no route's certificate", async () => {
   await openServices(features);
@@ -26,7 +26,7 @@ test("only a node with a proxy is sent a new route", async () => {
   await openServices(features);
   const { task: spec = assert.fail() } = proxyService(defaultSettings);
   const proxy = create(TaskSchema, { id: "proxy", spec, status: { state: TaskState.RUNNING } });
-  const { feed = assert.fail() } = httpRoutingFeature(new ReceivedRoutes(silentLog));
+  const { feed = assert.fail() } = httpRoutingSwarmHooks(new ReceivedRoutes(silentLog));
   const [withProxy, without] = [feed.open(), feed.open()];
   withProxy.setTask(proxy.id, proxy);
   assert.deepEqual(withProxy.changes(objects), []);

@@ -5,7 +5,6 @@
  */
 
 export { covers, servedFor } from "./certificates.ts";
-export { httpRoutingFeature } from "./feature.ts";
 export { findHaproxyProblem, haproxyProblem } from "./haproxy/program.ts";
 export { defaultSettings, settingsFields } from "./haproxy/settings.ts";
 export { readKnownCertificates, type UnusableCertificate } from "./known-certificates.ts";
@@ -69,6 +68,7 @@ export { type RouteTraffic, statusClasses } from "./route-traffic.ts";
 export { isRouted, readService } from "./service.ts";
 export { affectsRoutes } from "./service-links.ts";
 export { swarmFacts } from "./swarm-facts.ts";
+export { httpRoutingSwarmHooks } from "./swarm-hooks.ts";
 export { routeTable } from "./table.ts";
 export { defaultTraefik, SettingsError } from "./traefik-settings/model.ts";
 export { readTraefikSettings } from "./traefik-settings/read.ts";

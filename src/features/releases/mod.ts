@@ -4,7 +4,7 @@
  */
 
 export { deployLockKind } from "./deploy-locks.ts";
-export { releasesFeature } from "./feature.ts";
 export { forecastRelease } from "./release-forecast.ts";
 export { releaseImageKind } from "./release-images.ts";
 export { releaseKind } from "./release-kind.ts";
+export { releasesSwarmHooks } from "./swarm-hooks.ts";

@@ -1,8 +1,8 @@
 import type { Readable } from "node:stream";
+import { invalid } from "../../lib/api/errors.ts";
 import { DecodeError, EngineError, messageOf } from "../../lib/base/errors.ts";
 import { parseForeignJson } from "../../lib/base/json.ts";
 import { findJsonSyntaxError } from "../../lib/base/json-syntax.ts";
-import { invalid } from "./errors.ts";
 
 /** The limit for bodies of JSON requests. Archives are streamed and have no limit here. */
 export const maximumJsonBytes = 4 * 1024 * 1024;

@@ -1,5 +1,5 @@
+import { invalid } from "../../lib/api/errors.ts";
 import { getOwn } from "../../lib/base/records.ts";
-import { invalid } from "./errors.ts";
 
 /** The `filters` parameter. Something matches if it has, for every name, one of the given values. */
 export class Filters {

@@ -1,7 +1,7 @@
 // Writes JSON responses. A list can have any length, so it is shaped, encoded and sent piece by piece.
 import type { ServerResponse } from "node:http";
+import { deliver } from "../../lib/api/backpressure.ts";
 import { Pacer } from "../../lib/base/pacer.ts";
-import { deliver } from "./routes/stream-pump.ts";
 
 /** A response up to this length is sent at once. A longer one gives other work a turn after each such part. */
 const partLength = 128 * 1024;

@@ -3,6 +3,7 @@
  * Docker's JSON and words. It decides nothing about containers, networks or the swarm.
  */
 
+export { currentVersion, dockerVersion, formatVersion, minimumVersion } from "../../lib/api/version.ts";
 export { BuildClients } from "./buildkit/mod.ts";
 export { composeImageLabels } from "./compose-labels.ts";
 export type * from "./contract/mod.ts";
@@ -15,4 +16,3 @@ export { type Api, type ApiOptions, openApi } from "./server.ts";
 export { serviceWithLocalIds } from "./shapes/local-network-ids.ts";
 export { serviceSpecJson } from "./shapes/service.ts";
 export { activatedDescriptors, unixSocketPath } from "./socket-activation.ts";
-export { currentVersion, dockerVersion, formatVersion, minimumVersion } from "./version.ts";

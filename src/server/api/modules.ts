@@ -17,11 +17,14 @@ import type { Notifications } from "../../features/notify/mod.ts";
 import type { Flows } from "../../features/policy/flow-log/mod.ts";
 import type { ComposeServices, PolicyControl } from "../../features/policy/mod.ts";
 import type { HostTraffic } from "../../features/traffic/mod.ts";
+import type { RouteFor } from "../../lib/api/call.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import type { Log, RecentLines } from "../../lib/base/log.ts";
 import type { Swarm } from "../../swarm/shared/mod.ts";
 import type { BuildClients } from "./buildkit/clients.ts";
 import type { EventLog } from "./event-log.ts";
+
+export type Route = RouteFor<ApiModules>;
 
 /** The modules that the routes use. `daemon/` provides them. */
 export interface ApiModules {

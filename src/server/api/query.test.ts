@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Query } from "../../lib/api/query.ts";
+import { splitVersion } from "../../lib/api/version.ts";
 import { Filters } from "./filters.ts";
-import { Query } from "./query.ts";
 import { Router } from "./router.ts";
 import { allRoutes } from "./routes/all.ts";
 import { referenceMatches } from "./routes/images.ts";
-import { splitVersion } from "./version.ts";
 
 test("splitVersion() serves 1.24 to 1.57 and says so in Docker's words", () => {
   assert.deepEqual(splitVersion("/v1.24/info"), { version: 24, rest: "/info" });

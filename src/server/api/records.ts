@@ -5,6 +5,7 @@ import { repositoryKind } from "../../features/backups/swarm/mod.ts";
 import { httpKinds } from "../../features/http-routing/mod.ts";
 import { receiverKind } from "../../features/notify/mod.ts";
 import { deployLockKind, releaseKind } from "../../features/releases/mod.ts";
+import { invalid } from "../../lib/api/errors.ts";
 import { shell } from "../../lib/base/foreign-text.ts";
 import { referencesOfService } from "../../swarm/manager/mod.ts";
 import {
@@ -15,7 +16,6 @@ import {
   recordsAmong,
   stackLabel,
 } from "../../swarm/shared/mod.ts";
-import { invalid } from "./errors.ts";
 import type { ApiModules } from "./modules.ts";
 
 const kinds: readonly RecordKind<unknown>[] = [

@@ -1,5 +1,5 @@
 import { setOwn } from "../../lib/base/records.ts";
-import type { Route } from "./call.ts";
+import type { Route } from "./modules.ts";
 
 interface Compiled {
   readonly route: Route;

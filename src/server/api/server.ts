@@ -9,6 +9,10 @@ import type { Server as NetServer } from "node:net";
 import { Duplex, Readable } from "node:stream";
 import type { TlsOptions } from "node:tls";
 import { SocketFiles } from "../../core/kernel/mod.ts";
+import type { Call, Reply } from "../../lib/api/call.ts";
+import { errorBody, errorResponse } from "../../lib/api/errors.ts";
+import { Query } from "../../lib/api/query.ts";
+import { currentVersion, formatVersion, splitVersion } from "../../lib/api/version.ts";
 import { discardBody } from "../../lib/base/discard.ts";
 import { EngineError, type ErrorCode, messageOf } from "../../lib/base/errors.ts";
 import type { Log } from "../../lib/base/log.ts";
@@ -17,17 +21,13 @@ import { acceptHijack, type Hijacked, openFront, refuseHijack } from "../../lib/
 import { authorized, authorizersOf, userOf } from "./authorization.ts";
 import { isJsonType, jsonBytes, maximumJsonBytes, parseJson, readBody } from "./body.ts";
 import { browserRefusal } from "./browsers.ts";
-import type { Call, Reply, Route } from "./call.ts";
-import { errorBody, errorResponse } from "./errors.ts";
 import { sendJson } from "./json-response.ts";
 import { type Listener, type Listening, listenAll } from "./listener.ts";
-import type { ApiModules } from "./modules.ts";
+import type { ApiModules, Route } from "./modules.ts";
 import { servePlainGrpc } from "./plain-grpc.ts";
-import { Query } from "./query.ts";
 import { bodyOf, drain, maxDiscardedBytes } from "./request-body.ts";
 import { Router } from "./router.ts";
 import { allRoutes } from "./routes/all.ts";
-import { currentVersion, formatVersion, splitVersion } from "./version.ts";
 
 /** How long a client may take to send its headers. Idle connections between requests are not limited. */
 const headTimeoutMs = 30_000;

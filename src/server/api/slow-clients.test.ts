@@ -4,13 +4,13 @@ import { Readable, Writable } from "node:stream";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Progress } from "../../core/engine/mod.ts";
-import type { Call, Reply } from "./call.ts";
+import type { Call, Reply } from "../../lib/api/call.ts";
+import { Query } from "../../lib/api/query.ts";
+import { currentVersion } from "../../lib/api/version.ts";
 import { type FakeModules, fakeModules } from "./fake.ts";
-import { Query } from "./query.ts";
 import { containerStatsRoutes } from "./routes/containers-stats.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { withProgress } from "./routes/images-create.ts";
-import { currentVersion } from "./version.ts";
 
 /** A client that accepts one write, and more only after `read`. */
 class SlowClient extends Writable {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { splitVersion } from "../../lib/api/version.ts";
 import { activatedDescriptors } from "./socket-activation.ts";
-import { splitVersion } from "./version.ts";
 
 test("activatedDescriptors() are those that systemd handed to this process", () => {
   const given = { LISTEN_PID: "7", LISTEN_FDS: "2", LISTEN_FDNAMES: "docker.socket:lan" };

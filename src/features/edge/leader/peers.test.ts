@@ -10,10 +10,10 @@ import { Attachments } from "../../../swarm/manager/control/attachments.ts";
 import { refuseUsed } from "../../../swarm/manager/control/network-users.ts";
 import { putResource, removeResource } from "../../../swarm/manager/control/resources.ts";
 import { Swarm } from "../../../swarm/manager/scheduler/testing.ts";
-import { edgeFeature } from "../feature.ts";
 import { peerId, peerKind } from "../resources/peer.ts";
+import { edgeSwarmHooks } from "../swarm-hooks.ts";
 
-const features = [edgeFeature];
+const features = [edgeSwarmHooks];
 
 async function openSwarm(): Promise<Swarm> {
   const swarm = await Swarm.open();

@@ -9,13 +9,13 @@ import {
   TaskState,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { ServiceWorld } from "../../../swarm/manager/orchestrator/testing.ts";
-import { httpRoutingFeature } from "../feature.ts";
 import { defaultSettings } from "../haproxy/settings.ts";
 import { proxyService } from "../proxy-service.ts";
 import { ReceivedRoutes } from "../received-routes.ts";
+import { httpRoutingSwarmHooks } from "../swarm-hooks.ts";
 
 async function twoProxies() {
-  const features = [httpRoutingFeature(new ReceivedRoutes(silentLog))];
+  const features = [httpRoutingSwarmHooks(new ReceivedRoutes(silentLog))];
   const world = await ServiceWorld.open({ nodes: 2, features });
   const id = await world.createService("proxy", { mode: "global" });
   const { task, update } = proxyService(defaultSettings);

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { TaskState, UpdateConfig_FailureAction } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { imageOf, ServiceWorld } from "../../../swarm/manager/orchestrator/testing.ts";
 import { updateConfig, withImage } from "../../../swarm/manager/orchestrator/testing-specs.ts";
-import { policyFeature } from "../feature.ts";
+import { policySwarmHooks } from "../swarm-hooks.ts";
 
 test("an automatic rollback keeps the rules and the gateway that came with the failed version", async () => {
-  const world = await ServiceWorld.open({ nodes: 3, features: [policyFeature] });
+  const world = await ServiceWorld.open({ nodes: 3, features: [policySwarmHooks] });
   const update = updateConfig({ failureAction: UpdateConfig_FailureAction.ROLLBACK });
   const id = await world.createService("web", { replicas: 4, update });
   await world.run(1000);

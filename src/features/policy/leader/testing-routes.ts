@@ -6,7 +6,6 @@ import { silentLog } from "../../../lib/base/log.ts";
 import { NetworkSchema, type Service, ServiceSchema, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { objects, openServices, services, specOf, versionOf } from "../../../swarm/manager/control/testing-services.ts";
 import { swarmChangeOf } from "../../../swarm/shared/swarm-changes.ts";
-import { httpRoutingFeature } from "../../http-routing/feature.ts";
 import {
   defaultSettings,
   defaultTraefik,
@@ -26,11 +25,12 @@ import {
   routingState,
   servicesAt,
 } from "../../http-routing/protection/route-openings.ts";
-import { policyFeature } from "../feature.ts";
+import { httpRoutingSwarmHooks } from "../../http-routing/swarm-hooks.ts";
+import { policySwarmHooks } from "../swarm-hooks.ts";
 
 export type Labels = Readonly<Record<string, string>>;
 
-export const features = [policyFeature, httpRoutingFeature(new ReceivedRoutes(silentLog))];
+export const features = [policySwarmHooks, httpRoutingSwarmHooks(new ReceivedRoutes(silentLog))];
 const proxies = { ...defaultSettings, readsTraefik: true };
 export const users = "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=";
 export const site = { "com.docker.lb.hosts": "a.example" };

@@ -3,9 +3,9 @@
 // or a Windows pipe it does not know the error, and prints "http2: server: error reading preface from client".
 // A preface that arrives together with the response is in the client's buffer, and can still be read.
 import { Duplex } from "node:stream";
+import type { Accept } from "../../../lib/api/call.ts";
 import { countSpentBytes } from "../../../lib/base/spent-buffers.ts";
 import type { Hijacked } from "../../../lib/wire/http/mod.ts";
-import type { Accept } from "../call.ts";
 
 /** RFC 9113 section 3.4. */
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

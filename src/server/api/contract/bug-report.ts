@@ -1,8 +1,8 @@
 import * as z from "zod";
 import { doctorReport } from "../../../features/doctor/reports/mod.ts";
+import { namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { encryptionResponse } from "./encryption.ts";
 import { firewallReport } from "./firewall.ts";
-import { namedObject, type Operations } from "./schema.ts";
 
 const bugReport = namedObject("BugReport", {
   time: z.string().describe("In RFC 3339."),

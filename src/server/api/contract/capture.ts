@@ -1,5 +1,5 @@
 import * as z from "zod";
-import type { Operations } from "./schema.ts";
+import type { Operations } from "../../../lib/api/schema.ts";
 
 /** The last frame of a capture. docs/protocols/node-calls.md describes the others. */
 export interface CaptureSummary {

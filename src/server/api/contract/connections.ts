@@ -1,4 +1,4 @@
-import type { Operations } from "./schema.ts";
+import type { Operations } from "../../../lib/api/schema.ts";
 
 /** The bytes that all streams together may have in flight. Each stream has its own limit, so that none stops the others. */
 export const multiplexWindowBytes = 16 << 20;

@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { dataBody } from "./bodies.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const versionReport = namedObject("VersionReport", {
   version: z.number().describe("The number of the new version."),

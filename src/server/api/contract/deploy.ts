@@ -1,6 +1,6 @@
 import * as z from "zod";
+import type { Operations } from "../../../lib/api/schema.ts";
 import { deployPlanBody } from "./bodies.ts";
-import type { Operations } from "./schema.ts";
 
 const paths = z.array(z.string());
 const contentEntry = z.object({

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { doctorReport, networkReport, pathReport, serviceReport } from "../../../features/doctor/reports/mod.ts";
-import type { Operations } from "./schema.ts";
+import type { Operations } from "../../../lib/api/schema.ts";
 
 export type {
   Check,

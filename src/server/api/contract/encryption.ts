@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { readmitBody } from "./bodies.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const encryptionResponsePeer = namedObject("EncryptionResponsePeer", {
   vtep: z.string().describe("The other host's data path address."),

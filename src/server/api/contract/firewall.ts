@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { hostTunnels } from "./underlay.ts";
 
 const reach = namedObject("Reach", {

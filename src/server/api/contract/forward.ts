@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { namedObject, type Operations } from "./schema.ts";
+import { namedObject, type Operations } from "../../../lib/api/schema.ts";
 
 const forwardTarget = namedObject("ForwardTarget", {
   id: z.string().describe("The container's ID."),

@@ -1,7 +1,7 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { httpClusterBody, httpOpeningsBody, httpSettingsBody, httpWaitBody } from "./bodies.ts";
 import { missingNode } from "./flows.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const routeReport = namedObject("RouteReport", {
   route: z.string().describe("The route, such as `shop.example.com/api`."),

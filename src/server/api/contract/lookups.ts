@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { missingNode } from "./flows.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const name = z.string().describe("Printable ASCII. Other bytes are written as `\\DDD`, in decimal.");
 

@@ -6,8 +6,8 @@ import {
   networkView,
   remoteContainer,
 } from "../../../features/networks/reports/mod.ts";
+import type { Operations } from "../../../lib/api/schema.ts";
 import { networkUpdateBody } from "./bodies.ts";
-import type { Operations } from "./schema.ts";
 
 export type {
   NetworkAddress,

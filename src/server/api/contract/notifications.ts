@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { addReceiverBody, nameBody, testReceiverBody } from "./bodies.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const receiver = namedObject("NotificationReceiver", {
   name: z.string().describe("The receiver's name."),

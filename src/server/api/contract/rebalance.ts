@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { rebalanceBody } from "./bodies.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const rebalanceMove = namedObject("RebalanceMove", {
   service: z.string().describe("The service's name."),

@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { loginBody, logoutBody } from "./bodies.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const registryLogin = namedObject("RegistryLogin", {
   registry: z.string().describe("The registry, or a path in it."),

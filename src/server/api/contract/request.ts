@@ -1,5 +1,5 @@
+import type { JsonOf } from "../../../lib/api/schema.ts";
 import type { operations } from "./operations.ts";
-import type { JsonOf } from "./schema.ts";
 
 /** With the value 1, a manager creates an exec in a task on another node, whatever labels its service has. */
 export const anyTaskHeader = "weft-any-task";

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import {
   backupsEnableBody,
   backupsProbeBody,
@@ -8,7 +9,6 @@ import {
   restoreVolumesBody,
 } from "./bodies.ts";
 import { missingNode } from "./flows.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 export const backupStatus = namedObject("BackupStatus", {
   savedAt: z.string().nullable().describe("The time of the data in the last good snapshot."),

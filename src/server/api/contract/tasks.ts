@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { missingNode } from "./flows.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const taskUsage = namedObject("TaskUsage", {
   health: z.enum(["", "healthy", "starting", "unhealthy"]).describe("Empty without a health check."),

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 
 const transferRate = namedObject("TransferRate", {
   bitsPerSecond: z.number().nullable().describe("The payload of one TCP connection; null if it was not measured."),

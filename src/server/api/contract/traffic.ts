@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { missingNode } from "./flows.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const waits = {
   waiting: z.number().describe("Connections whose request arrived over a second ago, and has no response yet."),

@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { acceptDataBody, drainBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "./bodies.ts";
-import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 import { backupStatus } from "./swarm-backups.ts";
 
 const volumeMove = namedObject("VolumeMove", {

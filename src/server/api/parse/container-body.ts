@@ -1,5 +1,4 @@
 import * as z from "zod";
-import { endpointBody } from "./endpoints.ts";
 import {
   anything,
   flag,
@@ -11,7 +10,8 @@ import {
   textOrTexts,
   textSet,
   texts,
-} from "./go-json.ts";
+} from "../../../lib/api/go-json.ts";
+import { endpointBody } from "./endpoints.ts";
 import { healthcheckBody } from "./healthcheck.ts";
 import { mountBody } from "./mounts.ts";
 import { confinementFields, resourceFields } from "./resources.ts";

@@ -14,15 +14,15 @@ import {
   withDefaultPrivileges,
 } from "../../../core/engine/mod.ts";
 import type { EndpointRequest } from "../../../core/network/mod.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { anything, decodeBody, decodeNamed, withFieldNames } from "../../../lib/api/go-json.ts";
+import type { ApiVersion } from "../../../lib/api/version.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type IpAddress, tryParseIp } from "../../../lib/base/ip.ts";
 import { getOwn, setOwn } from "../../../lib/base/records.ts";
-import { invalid } from "../errors.ts";
 import { shownHostConfig } from "../shapes/host-config.ts";
-import type { ApiVersion } from "../version.ts";
 import { type Body, containerBody, type HostBody, hostConfigBody } from "./container-body.ts";
 import { parseEndpoint } from "./endpoints.ts";
-import { anything, decodeBody, decodeNamed, withFieldNames } from "./go-json.ts";
 import { parseHealthcheck } from "./healthcheck.ts";
 import { checkVolumesFrom, cleanPath, parseBind, parseMount, refuseDuplicates } from "./mounts.ts";
 import { asOfVersion } from "./old-clients.ts";

@@ -1,8 +1,8 @@
 import * as z from "zod";
 import type { EndpointRequest } from "../../../core/network/mod.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { integer, text, textMap, texts } from "../../../lib/api/go-json.ts";
 import { type IpAddress, type MacAddress, tryParseIp, tryParseMac } from "../../../lib/base/ip.ts";
-import { invalid } from "../errors.ts";
-import { integer, text, textMap, texts } from "./go-json.ts";
 
 export const endpointBody = z
   .object({

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import type { HealthSpec } from "../../../core/engine/mod.ts";
-import { integer, texts } from "./go-json.ts";
+import { integer, texts } from "../../../lib/api/go-json.ts";
 
 export const healthcheckBody = z
   .object({

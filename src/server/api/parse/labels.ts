@@ -1,4 +1,6 @@
 // Takes the labels of a request for one of the swarm's objects.
+
+import { invalid } from "../../../lib/api/errors.ts";
 import { findInvalidLabels } from "../../../lib/base/labels/mistakes.ts";
 import type { LabelledObject, Labels } from "../../../lib/base/labels/model.ts";
 import { spellSentLabels } from "../../../lib/base/labels/stored-spellings.ts";
@@ -7,7 +9,6 @@ import { getOwn } from "../../../lib/base/records.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import type { Annotations } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { invalid } from "../errors.ts";
 
 interface Annotated {
   readonly annotations?: Annotations | undefined;

@@ -1,6 +1,6 @@
+import { invalid } from "../../../lib/api/errors.ts";
+import type { ApiVersion } from "../../../lib/api/version.ts";
 import { getOwn } from "../../../lib/base/records.ts";
-import { invalid } from "../errors.ts";
-import type { ApiVersion } from "../version.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 

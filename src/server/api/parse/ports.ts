@@ -1,6 +1,6 @@
 import type { PortPublish } from "../../../core/network/mod.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { type IpAddress, tryParseIp } from "../../../lib/base/ip.ts";
-import { invalid } from "../errors.ts";
 
 type Protocol = PortPublish["protocol"];
 

@@ -8,8 +8,8 @@ import {
   type Ulimit,
   withDefaultUlimits,
 } from "../../../core/engine/mod.ts";
-import { invalid } from "../errors.ts";
-import { flag, integer, optionalInteger, text } from "./go-json.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { flag, integer, optionalInteger, text } from "../../../lib/api/go-json.ts";
 
 function listOf<T extends z.ZodType>(item: T) {
   return z

@@ -1,6 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { invalid } from "../../../lib/api/errors.ts";
+import { decodeBody, text, textMap } from "../../../lib/api/go-json.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import {
   type ConfigSpec,
@@ -8,8 +10,6 @@ import {
   type SecretSpec,
   SecretSpecSchema,
 } from "../../../lib/wire/gen/swarm_specs_pb.ts";
-import { invalid } from "../errors.ts";
-import { decodeBody, text, textMap } from "./go-json.ts";
 import { optional } from "./swarm-fields.ts";
 
 const driverBody = optional(z.object({ Name: text, Options: textMap }));

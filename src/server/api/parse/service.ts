@@ -2,6 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { invalid } from "../../../lib/api/errors.ts";
+import { decodeBody, text, textMap } from "../../../lib/api/go-json.ts";
 import {
   type EndpointSpec,
   EndpointSpec_ResolutionMode,
@@ -22,8 +24,6 @@ import {
   UpdateConfig_UpdateOrder,
   UpdateConfigSchema,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { invalid } from "../errors.ts";
-import { decodeBody, text, textMap } from "./go-json.ts";
 import { duration, listOf, optional, pick, quantity, wholeNumber } from "./swarm-fields.ts";
 import { attachmentBody, parseAttachments, parseTaskSpec, taskBody } from "./task-spec.ts";
 

@@ -1,8 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import { type Duration, DurationSchema } from "@bufbuild/protobuf/wkt";
 import * as z from "zod";
+import { invalid } from "../../../lib/api/errors.ts";
 import { getOwn } from "../../../lib/base/records.ts";
-import { invalid } from "../errors.ts";
 
 /** A number that is an int64 in Go. Values beyond JavaScript's precision become the nearest number. */
 export const wholeNumber = z

@@ -1,6 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { invalid } from "../../../lib/api/errors.ts";
+import { decodeBody, flag, integer, optionalInteger, text, textMap, texts } from "../../../lib/api/go-json.ts";
 import { Secret } from "../../../lib/base/secret.ts";
 import {
   type ClusterSpec,
@@ -21,8 +23,6 @@ import {
   RaftConfigSchema,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { defaultClusterSpec, type InitRequest, type JoinRequest, mergeClusterSpec } from "../../../swarm/shared/mod.ts";
-import { invalid } from "../errors.ts";
-import { decodeBody, flag, integer, optionalInteger, text, textMap, texts } from "./go-json.ts";
 import { duration, listOf, quantity, wholeNumber } from "./swarm-fields.ts";
 
 const encoder = new TextEncoder();

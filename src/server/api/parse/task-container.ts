@@ -1,6 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { invalid } from "../../../lib/api/errors.ts";
+import { flag, integer, optionalFlag, text, textMap, texts } from "../../../lib/api/go-json.ts";
 import {
   type ContainerSpec,
   ContainerSpec_Isolation,
@@ -11,8 +13,6 @@ import {
   Privileges_SeccompOpts_SeccompMode,
   type PrivilegesSchema,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { invalid } from "../errors.ts";
-import { flag, integer, optionalFlag, text, textMap, texts } from "./go-json.ts";
 import { bytes, duration, listOf, optional, pick, wholeNumber } from "./swarm-fields.ts";
 import { parseTaskMount, taskMountBody } from "./task-mounts.ts";
 

@@ -1,5 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { invalid } from "../../../lib/api/errors.ts";
+import { integer } from "../../../lib/api/go-json.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import {
   type Mount,
@@ -8,8 +10,6 @@ import {
   Mount_Type,
   MountSchema,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { invalid } from "../errors.ts";
-import { integer } from "./go-json.ts";
 import { mountBody } from "./mounts.ts";
 import { listOf, optional, pick, wholeNumber } from "./swarm-fields.ts";
 

@@ -1,6 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { invalid } from "../../../lib/api/errors.ts";
+import { anything, text, textMap, texts } from "../../../lib/api/go-json.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type TaskSpec, TaskSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import {
@@ -18,8 +20,6 @@ import {
   RestartPolicy_RestartCondition,
   RestartPolicySchema,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { invalid } from "../errors.ts";
-import { anything, text, textMap, texts } from "./go-json.ts";
 import { duration, listOf, optional, pick, quantity, wholeNumber } from "./swarm-fields.ts";
 import { containerBody, parseTaskContainer } from "./task-container.ts";
 

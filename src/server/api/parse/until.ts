@@ -1,8 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
+import { invalid } from "../../../lib/api/errors.ts";
+import { type ApiVersion, hasDockersRules } from "../../../lib/api/version.ts";
 import { parseGoDuration } from "../../../lib/base/go-values.ts";
-import { invalid } from "../errors.ts";
 import type { Filters } from "../filters.ts";
-import { type ApiVersion, hasDockersRules } from "../version.ts";
 
 /** The values of the filter `until` in milliseconds. Each is RFC 3339, Unix seconds, or a duration before `now`. */
 export function parseUntil(filters: Filters, now: Date): readonly number[] {

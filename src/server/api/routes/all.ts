@@ -1,4 +1,4 @@
-import type { Route } from "../call.ts";
+import type { Route } from "../modules.ts";
 import { buildRoutes } from "./build.ts";
 import { buildkitRoutes } from "./buildkit.ts";
 import { commitRoutes } from "./commit.ts";

@@ -1,7 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
+import type { Call } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { notGoBool, parseGoBool } from "../../../lib/base/go-values.ts";
-import type { Call } from "../call.ts";
-import { invalid } from "../errors.ts";
 
 /**
  * Does the same as Go's ParseBool, which Docker uses for a few parameters.

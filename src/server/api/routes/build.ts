@@ -10,15 +10,15 @@ import {
   type RegistryAuth,
   withDefaultUlimits,
 } from "../../../core/engine/mod.ts";
+import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { withFieldNames } from "../../../lib/api/go-json.ts";
 import { StatusResponseSchema } from "../../../lib/wire/gen/buildkit_control_pb.ts";
 import { cacheId, cacheType, pruneCache } from "../build-cache.ts";
 import { inClassicText } from "../build-text.ts";
 import { contextOf, outputsOf, TaskProgress } from "../buildkit/mod.ts";
-import { type Call, empty, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
-import type { ApiModules } from "../modules.ts";
-import { withFieldNames } from "../parse/go-json.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 import { ulimitList } from "../parse/resources.ts";
 import { pruneBoundary } from "../parse/until.ts";

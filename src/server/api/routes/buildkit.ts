@@ -1,9 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
+import type { Accept, Call } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import type { Hijacked } from "../../../lib/wire/http/mod.ts";
 import { acceptWithPreface, serveControl } from "../buildkit/mod.ts";
-import type { Accept, Call, Route } from "../call.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 
 /** The two connections of a client with the buildx plugin. */
 export const buildkitRoutes: readonly Route[] = [

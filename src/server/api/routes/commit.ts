@@ -1,7 +1,7 @@
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import type { ApiModules } from "../modules.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { parseImageConfig } from "../parse/container.ts";
-import { checkListSizes } from "../parse/list-sizes.ts";
 import { publishForContainer } from "./container-event.ts";
 
 export const commitRoutes: readonly Route[] = [{ method: "POST", path: "/commit", handle: commit }];

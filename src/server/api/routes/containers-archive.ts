@@ -1,9 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { pipeline } from "node:stream/promises";
 import type { FileChange, PathStat } from "../../../core/engine/mod.ts";
-import { type Call, empty, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import type { ApiModules, Route } from "../modules.ts";
 
 export const containerArchiveRoutes: readonly Route[] = [
   { method: "HEAD", path: "/containers/{id}/archive", handle: stat },

@@ -1,8 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
+import type { Call } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import type { Hijacked } from "../../../lib/wire/http/mod.ts";
-import type { Call, Route } from "../call.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { parseDetachKeys } from "../parse/detach-keys.ts";
 import { publishForContainer } from "./container-event.ts";
 import { joinStreams } from "./stream-pump.ts";

@@ -6,12 +6,12 @@ import {
   refusePrivateDataRoot,
 } from "../../../core/engine/mod.ts";
 import { containerWorkload, openingAttributes, type Participant } from "../../../core/network/mod.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
 import { isOnlyForServices, labelWarnings } from "../../../lib/base/labels/mistakes.ts";
 import { publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { parseContainer } from "../parse/container.ts";
-import { checkListSizes } from "../parse/list-sizes.ts";
 import { publishForContainer } from "./container-event.ts";
 import { containerFirewallWarnings } from "./firewall-warnings.ts";
 import { checkContainerLabelNames } from "./label-names.ts";

@@ -1,5 +1,5 @@
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import type { ApiModules } from "../modules.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { containerInspect } from "../shapes/container.ts";
 import { networkFinder } from "./network-finder.ts";
 

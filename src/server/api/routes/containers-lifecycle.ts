@@ -1,13 +1,13 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { type ContainerRecord, parseSignal } from "../../../core/engine/mod.ts";
+import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import type { Query } from "../../../lib/api/query.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { type Call, empty, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { pruneBoundary } from "../parse/until.ts";
-import type { Query } from "../query.ts";
 import { publishPrune } from "./container-event.ts";
 
 // Changes continue if the client disconnects, so they use `call.signal`, not `call.gone`.

@@ -1,12 +1,12 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { type ContainerRecord, healthName, type ImageToRun, type MountPoint } from "../../../core/engine/mod.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import { ShapedList } from "../json-response.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { containerSummary, isRestarting, type SummaryPort, statusName, summaryPorts } from "../shapes/container.ts";
 import { endpointSettings, type NetworkFacts } from "../shapes/endpoint.ts";
 import { namesByLinks } from "./link-names.ts";

@@ -1,5 +1,5 @@
-import type { Call, Reply, Route } from "../call.ts";
-import type { ApiModules } from "../modules.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { logOptionsOf, logReply } from "./log-lines.ts";
 
 export const containerLogsRoutes: readonly Route[] = [{ method: "GET", path: "/containers/{id}/logs", handle: logs }];

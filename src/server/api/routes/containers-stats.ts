@@ -1,10 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { Writable } from "node:stream";
+import { drained } from "../../../lib/api/backpressure.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { emptyStats, type Sample, statsJson } from "../shapes/stats.ts";
-import { drained } from "./stream-pump.ts";
 
 export const containerStatsRoutes: readonly Route[] = [
   { method: "GET", path: "/containers/{id}/stats", handle: stats },

@@ -1,10 +1,10 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
 import { environmentFor } from "../../../lib/base/program-environment.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 
 export const containerTopRoutes: readonly Route[] = [{ method: "GET", path: "/containers/{id}/top", handle: top }];
 

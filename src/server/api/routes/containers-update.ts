@@ -1,8 +1,8 @@
 import * as z from "zod";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import type { ApiModules } from "../modules.ts";
-import { decodeBody, integer, text } from "../parse/go-json.ts";
-import { checkListSizes } from "../parse/list-sizes.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { decodeBody, integer, text } from "../../../lib/api/go-json.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { limitOr, parseResources, resourceFields } from "../parse/resources.ts";
 import { deviceLimitFields } from "../shapes/host-config.ts";
 

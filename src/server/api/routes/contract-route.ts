@@ -1,6 +1,6 @@
-import { type Call, json, type Route, type RouteHandler } from "../call.ts";
+import { type Call, json, type RouteHandler } from "../../../lib/api/call.ts";
 import { type ResponseOf, type RouteName, splitRoute } from "../contract/mod.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 
 /** The names of the fields, at any depth, that `Value` has and `Declared` lacks. */
 type ExtraFields<Value, Declared> = Value extends string | number | boolean | null | undefined
@@ -25,7 +25,7 @@ export function jsonRoute<Name extends RouteName, Value extends ResponseOf<Name>
 }
 
 /** A route below `/weft` that makes its own reply. */
-export function streamRoute(name: RouteName, handler: RouteHandler): Route {
+export function streamRoute(name: RouteName, handler: RouteHandler<ApiModules>): Route {
   return { ...splitRoute(name), ...handler };
 }
 

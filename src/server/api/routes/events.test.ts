@@ -3,9 +3,9 @@ import { Writable } from "node:stream";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { EngineEvent } from "../../../core/engine/mod.ts";
+import type { Call } from "../../../lib/api/call.ts";
 import { Hub } from "../../../lib/base/async.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
-import type { Call } from "../call.ts";
 import type { ApiModules } from "../modules.ts";
 import { eventRoutes } from "./events.ts";
 

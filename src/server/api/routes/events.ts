@@ -1,11 +1,11 @@
 import type { EngineEvent } from "../../../core/engine/mod.ts";
+import { deliver } from "../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import type { ApiVersion } from "../../../lib/api/version.ts";
 import { AsyncQueue } from "../../../lib/base/async.ts";
 import { Pacer } from "../../../lib/base/pacer.ts";
-import type { Call, Reply, Route } from "../call.ts";
 import { Filters } from "../filters.ts";
-import type { ApiModules } from "../modules.ts";
-import type { ApiVersion } from "../version.ts";
-import { deliver } from "./stream-pump.ts";
+import type { ApiModules, Route } from "../modules.ts";
 
 export const eventRoutes: readonly Route[] = [{ method: "GET", path: "/events", handle: events }];
 

@@ -1,16 +1,16 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { createdMs, type ImageSummary, usesImage } from "../../../core/engine/mod.ts";
+import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { type ApiVersion, hasDockersRules } from "../../../lib/api/version.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { isKnownToComposeById } from "../compose-labels.ts";
-import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 import { parseUntil, pruneBoundary } from "../parse/until.ts";
 import { historyLine, imageInspect, imageManifests, imageSummary } from "../shapes/image.ts";
-import { type ApiVersion, hasDockersRules } from "../version.ts";
 import { neededImages, serviceImages } from "./local-image.ts";
 
 export const imageRoutes: readonly Route[] = [

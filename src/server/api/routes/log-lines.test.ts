@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Readable, Writable } from "node:stream";
 import { test } from "node:test";
-import type { Call } from "../call.ts";
+import type { Call } from "../../../lib/api/call.ts";
 import { logReply } from "./log-lines.ts";
 
 for (const [agent, expected] of [

@@ -1,9 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { detailsText, type LogLine, type LogOptions } from "../../../core/engine/mod.ts";
+import { deliver } from "../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { encodeFrame } from "../../../lib/wire/http/mod.ts";
-import type { Call, Reply } from "../call.ts";
-import { invalid } from "../errors.ts";
-import { deliver } from "./stream-pump.ts";
 
 /** The parameters that requests for the lines of containers, services and tasks have in common. */
 export function logOptionsOf({ query }: Call): Omit<LogOptions, "until"> {

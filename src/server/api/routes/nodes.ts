@@ -1,10 +1,10 @@
-import { type Call, empty, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
+import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
 import { Filters } from "../filters.ts";
 import { ShapedList } from "../json-response.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { acceptLabels } from "../parse/labels.ts";
-import { checkListSizes } from "../parse/list-sizes.ts";
 import { parseNodeSpec, parseObjectVersion } from "../parse/swarm.ts";
 import { nodeJson, roleName } from "../shapes/swarm.ts";
 

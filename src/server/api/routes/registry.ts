@@ -1,9 +1,9 @@
 import { authBody, parseRegistryAuth } from "../../../core/engine/mod.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
 import { Filters } from "../filters.ts";
-import type { ApiModules } from "../modules.ts";
-import { decodeBody } from "../parse/go-json.ts";
+import type { ApiModules, Route } from "../modules.ts";
 
 /** The endpoints that ask registries for the CLI: `docker login`, and lookups without a pull. */
 export const registryRoutes: readonly Route[] = [

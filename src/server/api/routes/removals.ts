@@ -1,5 +1,5 @@
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
-import type { Route } from "../call.ts";
+import type { Route } from "../modules.ts";
 
 /** Lets a route work on a full disk if it removes something. */
 export function withDiskReserve(route: Route): Route {

@@ -22,14 +22,14 @@ import {
   servicesAt,
 } from "../../../features/http-routing/mod.ts";
 import type { ServiceChange } from "../../../features/policy/mod.ts";
+import type { Call } from "../../../lib/api/call.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
 import { keptProtectionNotes } from "../../../lib/base/labels/protecting.ts";
 import { type Secret, SecretSchema, type Service, ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { stackLabel } from "../../../swarm/shared/mod.ts";
-import type { Call } from "../call.ts";
 import { httpOpeningsBody } from "../contract/bodies.ts";
 import type { ApiModules } from "../modules.ts";
-import { decodeBody } from "../parse/go-json.ts";
 import { parseServiceSpec } from "../parse/service.ts";
 import { routeRefusal } from "./route-policy.ts";
 

@@ -1,11 +1,11 @@
+import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
 import type { Config, Secret } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { recordObjectOf } from "../../../swarm/shared/mod.ts";
-import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { Filters } from "../filters.ts";
 import { ShapedList } from "../json-response.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { acceptLabels } from "../parse/labels.ts";
-import { checkListSizes } from "../parse/list-sizes.ts";
 import { parseConfigSpec, parseSecretSpec } from "../parse/secret.ts";
 import { parseObjectVersion } from "../parse/swarm.ts";
 import { checkUnused } from "../records.ts";

@@ -1,7 +1,7 @@
 import { parseRegistryAuth } from "../../../core/engine/mod.ts";
+import type { Call } from "../../../lib/api/call.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
-import type { Call } from "../call.ts";
 import type { ApiModules } from "../modules.ts";
 
 /** Since this version clients look up the image's digest themselves. */

@@ -1,8 +1,8 @@
 import type { LogLine } from "../../../core/engine/mod.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
 import type { TaskSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import type { ServiceLogLine } from "../../../swarm/shared/mod.ts";
-import type { Call, Reply, Route } from "../call.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { logOptionsOf, logReply } from "./log-lines.ts";
 
 export const serviceLogsRoutes: readonly Route[] = [

@@ -4,6 +4,9 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { edgeLabelWarnings } from "../../../features/edge/mod.ts";
 import type { ServiceChange } from "../../../features/policy/mod.ts";
+import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
 import { hasCode } from "../../../lib/base/errors.ts";
 import { labelWarnings } from "../../../lib/base/labels/mistakes.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
@@ -16,13 +19,10 @@ import {
   serviceVolumeWarnings,
   unadoptedLabelWarnings,
 } from "../../../swarm/shared/mod.ts";
-import { type Call, empty, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import { ShapedList } from "../json-response.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { acceptServiceLabels, checkServiceLabelNames } from "../parse/labels.ts";
-import { checkListSizes } from "../parse/list-sizes.ts";
 import { parseServiceSpec } from "../parse/service.ts";
 import { parseObjectVersion } from "../parse/swarm.ts";
 import { discardedPorts } from "../parse/unsupported.ts";

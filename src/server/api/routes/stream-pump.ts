@@ -1,5 +1,6 @@
 import { type Readable, Transform, type Writable } from "node:stream";
 import type { Attached } from "../../../core/engine/mod.ts";
+import { drained } from "../../../lib/api/backpressure.ts";
 import { countSpentBytes } from "../../../lib/base/spent-buffers.ts";
 import { encodeFrameHeader, type Hijacked } from "../../../lib/wire/http/mod.ts";
 import { KeyWatch } from "../parse/detach-keys.ts";
@@ -78,23 +79,4 @@ async function pump(source: Readable, sink: Writable, frame: 1 | 2 | undefined):
     sink.uncork();
     if (sink.writableNeedDrain) await drained(sink);
   }
-}
-
-/** Writes at the sink's speed. Resolves to false if the sink is gone: the caller must then drop what it has left. */
-export async function deliver(sink: Writable, chunk: string | Uint8Array): Promise<boolean> {
-  if (!sink.destroyed && !sink.write(chunk)) await drained(sink);
-  return !sink.destroyed;
-}
-
-export function drained(sink: Writable): Promise<void> {
-  return new Promise((resolve) => {
-    const done = () => {
-      sink.off("drain", done);
-      sink.off("close", done);
-      resolve();
-    };
-    sink.on("drain", done);
-    sink.on("close", done);
-    if (sink.destroyed) done();
-  });
 }

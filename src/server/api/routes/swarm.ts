@@ -1,15 +1,15 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
+import type { Query } from "../../../lib/api/query.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { parseGoBool } from "../../../lib/base/go-values.ts";
 import { checkLabelNames } from "../../../lib/base/labels/unknown-names.ts";
-import { type Call, empty, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { isIn } from "../parse/labels.ts";
-import { checkListSizes } from "../parse/list-sizes.ts";
 import { parseClusterSpec, parseInit, parseJoin, parseObjectVersion, parseUnlock } from "../parse/swarm.ts";
-import type { Query } from "../query.ts";
 import { swarmJson } from "../shapes/swarm.ts";
 import { wantedTls } from "./system.ts";
 

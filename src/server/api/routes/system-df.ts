@@ -1,9 +1,9 @@
 import type { ContainerRecord } from "../../../core/engine/mod.ts";
 import { volumePath } from "../../../core/engine/mod.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { cacheDescription, cacheId, cacheType } from "../build-cache.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { containerSummary } from "../shapes/container.ts";
 import { buildCacheSums, containerSums, imageSums, type Sums, volumeSums } from "../shapes/disk-usage.ts";
 import { imageSummary } from "../shapes/image.ts";

@@ -1,12 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import { readCdiDevices } from "../../../core/engine/mod.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { currentVersion, dockerVersion, formatVersion } from "../../../lib/api/version.ts";
 import type { Cluster } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { type NodeTLSInfo, NodeTLSInfoSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { wantedIssuerOf } from "../../../swarm/manager/mod.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { infoJson } from "../shapes/info.ts";
-import { currentVersion, dockerVersion, formatVersion } from "../version.ts";
 
 export const systemRoutes: readonly Route[] = [
   { method: "GET", path: "/_ping", handle: ping },

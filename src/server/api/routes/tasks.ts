@@ -1,15 +1,15 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { isOutdatedProxy } from "../../../features/http-routing/mod.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import type { Node, Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { differsFromService } from "../../../swarm/manager/mod.ts";
 import { isCurrentTask, isGivenUp, isIdle, isLive, type ServiceRecords } from "../../../swarm/shared/mod.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import { ShapedList } from "../json-response.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { taskWithLocalIds } from "../shapes/local-network-ids.ts";
 import { stateOf, taskJson } from "../shapes/task.ts";
 

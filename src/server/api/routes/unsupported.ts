@@ -1,5 +1,6 @@
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
+import type { Route } from "../modules.ts";
 
 /** Answers for requests that the CLI sends beside others, and refusals for features that Weft does not have. */
 export const unsupportedRoutes: readonly Route[] = [

@@ -1,11 +1,11 @@
 import * as z from "zod";
+import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
+import { anything, decodeBody, text, textMap } from "../../../lib/api/go-json.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { Filters } from "../filters.ts";
 import { ShapedList } from "../json-response.ts";
-import type { ApiModules } from "../modules.ts";
-import { anything, decodeBody, text, textMap } from "../parse/go-json.ts";
-import { checkListSizes } from "../parse/list-sizes.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { volumeJson } from "../shapes/volume.ts";
 import { publishPrune } from "./container-event.ts";
 import { checkVolumeLabelNames } from "./label-names.ts";

@@ -1,6 +1,6 @@
-import type { Route } from "../call.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
 import { addAddressBody, addressProgramBody, removeAddressBody } from "../contract/bodies.ts";
-import { decodeBody } from "../parse/go-json.ts";
+import type { Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft address` and `weft http addresses`. Workers only list the floating addresses. */

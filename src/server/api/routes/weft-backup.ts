@@ -1,11 +1,11 @@
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import * as z from "zod";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { Secret } from "../../../lib/base/secret.ts";
-import type { Call, Reply, Route } from "../call.ts";
 import { backupBody } from "../contract/bodies.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { jsonRoute, streamRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft host backup` and `weft host restore`. */

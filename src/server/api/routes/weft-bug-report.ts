@@ -1,5 +1,5 @@
 import { networkInterfaces } from "node:os";
-import type { Route } from "../call.ts";
+import type { Route } from "../modules.ts";
 import { bugReport } from "../shapes/bug-report.ts";
 import { withoutSecrets } from "../shapes/without-secrets.ts";
 import { jsonRoute } from "./contract-route.ts";

@@ -1,18 +1,18 @@
 import { hostNamespacePath } from "../../../core/network/mod.ts";
 import { namespaceToCapture, type Send, startTcpdump, wireFilter } from "../../../features/capture/mod.ts";
+import { drained } from "../../../lib/api/backpressure.ts";
+import type { Accept, Call, EquivalentRequest } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { formatVersion } from "../../../lib/api/version.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
 import { OnDispose } from "../../../lib/base/on-dispose.ts";
 import { wireConfirmation } from "../../../lib/base/weft-0.9/capture-summary.ts";
 import { encodeFrame } from "../../../lib/wire/http/mod.ts";
 import { jsonBytes } from "../body.ts";
-import type { Accept, Call, EquivalentRequest, Route } from "../call.ts";
 import type { CaptureSummary } from "../contract/mod.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
-import { formatVersion } from "../version.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { publishForContainer } from "./container-event.ts";
 import { streamRoute } from "./contract-route.ts";
-import { drained } from "./stream-pump.ts";
 
 /** Weft's own API for `weft capture`. `remote-tasks/` takes it to the tasks of other nodes. */
 export const weftCaptureRoutes: readonly Route[] = [

@@ -1,9 +1,9 @@
 import type { ServerHttp2Stream } from "node:http2";
+import type { Accept, Call } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { http2ServerFor } from "../../../lib/base/http2-guards.ts";
-import type { Accept, Call, Route } from "../call.ts";
 import { multiplexHeaders, multiplexOptions, multiplexWindowBytes } from "../contract/mod.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { streamRoute } from "./contract-route.ts";
 
 /** Carries all connections of a `weft` command in one, which is one session of ssh. */

@@ -1,5 +1,5 @@
-import type { Route } from "../call.ts";
-import { invalid } from "../errors.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import type { Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /**

@@ -1,12 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { drained } from "../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { NodeSpec_Availability, NodeSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
-import type { Call, Reply, Route } from "../call.ts";
 import { drainBody } from "../contract/bodies.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { jsonLine, streamRoute } from "./contract-route.ts";
-import { drained } from "./stream-pump.ts";
 
 /** Weft's own API for `weft drain`. */
 export const weftDrainRoutes: readonly Route[] = [streamRoute("POST /weft/drain", { handle: drain })];

@@ -1,4 +1,4 @@
-import type { Route } from "../call.ts";
+import type { Route } from "../modules.ts";
 import { encryptionResponse } from "../shapes/encryption.ts";
 import { jsonRoute } from "./contract-route.ts";
 

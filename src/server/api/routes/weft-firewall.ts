@@ -1,4 +1,4 @@
-import type { Route } from "../call.ts";
+import type { Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft firewall`. Docker has nothing below `/weft`. */

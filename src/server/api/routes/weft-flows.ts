@@ -1,11 +1,11 @@
 import { parseDisplayName } from "../../../core/network/mod.ts";
 import { type FlowsReport, maxNameLength } from "../../../features/policy/flow-log/mod.ts";
-import { type Call, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import { drained } from "../../../lib/api/backpressure.ts";
+import { type Call, json, type Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { flowJson } from "../shapes/flow.ts";
 import { jsonLine, streamRoute } from "./contract-route.ts";
-import { drained } from "./stream-pump.ts";
 
 /** Weft's own API for `weft flows`. */
 export const weftFlowsRoutes: readonly Route[] = [streamRoute("GET /weft/flows", { handle: listFlows })];

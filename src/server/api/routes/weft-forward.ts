@@ -1,6 +1,7 @@
+import type { Call } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { splice } from "../../../lib/base/splice.ts";
-import type { Call, Route } from "../call.ts";
-import { invalid } from "../errors.ts";
+import type { Route } from "../modules.ts";
 import { jsonRoute, streamRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft forward`. GET finds the container, and each POST carries one TCP connection to it. */

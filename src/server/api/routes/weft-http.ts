@@ -24,16 +24,16 @@ import {
   restoreProxies,
   routingFacts,
 } from "../../../features/http-routing/mod.ts";
+import type { Call } from "../../../lib/api/call.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
 import { EngineError, hasCode } from "../../../lib/base/errors.ts";
 import { conditionOf } from "../../../lib/problems/mod.ts";
 import type { Node, Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { constraintsOf, meetsConstraints } from "../../../swarm/manager/mod.ts";
 import { evidenceOf, isTrusted, nameOfNode, type ServiceRecords, trustLabel } from "../../../swarm/shared/mod.ts";
-import type { Call, Route } from "../call.ts";
 import { httpClusterBody, httpSettingsBody, httpWaitBody } from "../contract/bodies.ts";
-import type { ApiModules } from "../modules.ts";
-import { decodeBody } from "../parse/go-json.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { serviceStatus } from "../shapes/service.ts";
 import { jsonRoute } from "./contract-route.ts";
 import { routeRefusal } from "./route-policy.ts";

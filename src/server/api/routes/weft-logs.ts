@@ -1,15 +1,15 @@
 import type { Writable } from "node:stream";
 import { proxySetOf } from "../../../features/http-routing/mod.ts";
+import { deliver } from "../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { isConnectionError, parseLoggedRequest, proxySlot } from "../../../lib/base/request-log.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { stackLabel } from "../../../swarm/shared/mod.ts";
-import type { Call, Reply, Route } from "../call.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { jsonLine, streamRoute } from "./contract-route.ts";
 import { unlessMissing } from "./remote-tasks/locate.ts";
-import { deliver } from "./stream-pump.ts";
 
 export const weftLogsRoutes: readonly Route[] = [streamRoute("GET /weft/logs", { handle: stackLogs })];
 

@@ -1,9 +1,9 @@
 import { type FollowReport, followLookups, readFailedLookups } from "../../../features/lookups/mod.ts";
-import type { Call, Reply, Route } from "../call.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import { drained } from "../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { jsonLine, jsonRoute, streamRoute } from "./contract-route.ts";
-import { drained } from "./stream-pump.ts";
 
 /** Weft's own API for `weft lookups`. */
 export const weftLookupsRoutes: readonly Route[] = [

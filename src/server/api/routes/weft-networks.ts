@@ -1,9 +1,9 @@
 import { readProgress, updateNetwork } from "../../../features/networks/mod.ts";
-import type { Route } from "../call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
 import { networkUpdateBody } from "../contract/bodies.ts";
-import { invalid } from "../errors.ts";
-import { decodeBody } from "../parse/go-json.ts";
-import { checkListSizes } from "../parse/list-sizes.ts";
+import type { Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft network` and the dashboard. */

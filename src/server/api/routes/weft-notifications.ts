@@ -1,7 +1,7 @@
+import { decodeBody } from "../../../lib/api/go-json.ts";
 import { Secret } from "../../../lib/base/secret.ts";
-import type { Route } from "../call.ts";
 import { addReceiverBody, nameBody, testReceiverBody } from "../contract/bodies.ts";
-import { decodeBody } from "../parse/go-json.ts";
+import type { Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft notify`. */

@@ -1,9 +1,9 @@
 import { parseRule, type Target } from "../../../core/network/mod.ts";
-import type { Call, Route } from "../call.ts";
+import type { Call } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
 import { networkLabelsBody, policyModeBody } from "../contract/bodies.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
-import { decodeBody } from "../parse/go-json.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { flowJson } from "../shapes/flow.ts";
 import { jsonRoute } from "./contract-route.ts";
 

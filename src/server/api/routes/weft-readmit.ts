@@ -1,7 +1,7 @@
 import * as z from "zod";
-import type { Route } from "../call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { readmitBody } from "../contract/bodies.ts";
-import { invalid } from "../errors.ts";
+import type { Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft readmit`. */

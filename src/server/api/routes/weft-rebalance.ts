@@ -1,7 +1,7 @@
-import type { Call, Route } from "../call.ts";
+import type { Call } from "../../../lib/api/call.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
 import { rebalanceBody } from "../contract/bodies.ts";
-import type { ApiModules } from "../modules.ts";
-import { decodeBody } from "../parse/go-json.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft rebalance`. */

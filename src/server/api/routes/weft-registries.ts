@@ -1,9 +1,9 @@
+import type { Call } from "../../../lib/api/call.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { Secret } from "../../../lib/base/secret.ts";
-import type { Call, Route } from "../call.ts";
 import { loginBody, logoutBody } from "../contract/bodies.ts";
-import type { ApiModules } from "../modules.ts";
-import { decodeBody } from "../parse/go-json.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft registry`: the swarm's registry logins for services' tasks. */

@@ -1,8 +1,10 @@
 import * as z from "zod";
 import { type Report, Repository, readInventory } from "../../../features/backups/swarm/mod.ts";
+import { drained } from "../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { AsyncQueue } from "../../../lib/base/async.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import type { Call, Reply, Route } from "../call.ts";
 import {
   backupsEnableBody,
   backupsProbeBody,
@@ -12,10 +14,8 @@ import {
   restoreVolumesBody,
 } from "../contract/bodies.ts";
 import type { ResponseOf } from "../contract/mod.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { jsonLine, jsonRoute, streamRoute } from "./contract-route.ts";
-import { drained } from "./stream-pump.ts";
 import { restartAfterResponse } from "./weft-backup.ts";
 
 type Progress = ResponseOf<"POST /weft/backups/run">;

@@ -1,3 +1,4 @@
+import type { Call } from "../../../lib/api/call.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { slotConditionOf } from "../../../lib/problems/mod.ts";
 import { type MeasureTasksResponse, TaskCalls } from "../../../lib/wire/gen/node_tasks_pb.ts";
@@ -14,9 +15,8 @@ import {
   taskName,
   workloadFactsOf,
 } from "../../../swarm/shared/mod.ts";
-import type { Call, Route } from "../call.ts";
 import type { TasksReport } from "../contract/mod.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { stateName } from "../shapes/task.ts";
 import { jsonRoute } from "./contract-route.ts";
 import { containerIdOf } from "./remote-tasks/locate.ts";

@@ -1,5 +1,5 @@
 import { measureThroughput } from "../../../features/throughput/mod.ts";
-import type { Route } from "../call.ts";
+import type { Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft throughput`. It is a POST, because it loads the link. */

@@ -5,13 +5,13 @@ import {
   measureCalls,
   minDurationMs,
 } from "../../../features/traffic/mod.ts";
+import { deliver } from "../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { EngineError, hasCode } from "../../../lib/base/errors.ts";
 import type { NodeTraffic } from "../../../swarm/shared/mod.ts";
-import type { Call, Reply, Route } from "../call.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { jsonLine, jsonRoute, streamRoute } from "./contract-route.ts";
-import { deliver } from "./stream-pump.ts";
 
 /** Weft's own API for `weft traffic`, and for `weft dashboard`: a line for each node every two seconds. */
 export const weftTrafficRoutes: readonly Route[] = [

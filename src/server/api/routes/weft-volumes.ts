@@ -1,11 +1,11 @@
 import * as z from "zod";
+import type { Call } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { VolumeCalls } from "../../../lib/wire/gen/node_volumes_pb.ts";
 import { missingDataKind, type Swarm, type VolumeStatus } from "../../../swarm/shared/mod.ts";
-import type { Call, Route } from "../call.ts";
 import { acceptDataBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "../contract/bodies.ts";
-import { invalid } from "../errors.ts";
-import type { ApiModules } from "../modules.ts";
+import type { ApiModules, Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 /** How long one node may take to measure its volumes. */

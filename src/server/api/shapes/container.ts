@@ -7,12 +7,12 @@ import {
   mountpointOf,
 } from "../../../core/engine/mod.ts";
 import type { Sandbox } from "../../../core/network/mod.ts";
+import type { ApiVersion } from "../../../lib/api/version.ts";
 import { assertNever } from "../../../lib/base/errors.ts";
 import { zeroTime } from "../../../lib/base/go-time.ts";
 import { humanDuration } from "../../../lib/base/human-duration.ts";
 import { getOwn, setOwn } from "../../../lib/base/records.ts";
 import type { ApiSettings } from "../modules.ts";
-import type { ApiVersion } from "../version.ts";
 import { bindingsOf, endpointSettings, type NetworkFacts, visibleEndpoints } from "./endpoint.ts";
 import { healthcheckJson, healthField, healthText } from "./health.ts";
 import { completeHostConfig } from "./host-config.ts";

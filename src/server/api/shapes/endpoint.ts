@@ -9,9 +9,9 @@ import {
   type Sandbox,
   unlessIdPrefixMatch,
 } from "../../../core/network/mod.ts";
+import type { ApiVersion } from "../../../lib/api/version.ts";
 import { familyOf } from "../../../lib/base/ip.ts";
 import { setOwn } from "../../../lib/base/records.ts";
-import type { ApiVersion } from "../version.ts";
 
 export interface NetworkFacts {
   readonly sandbox: Sandbox | undefined;

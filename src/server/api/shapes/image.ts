@@ -1,7 +1,7 @@
 import type { HistoryEntry, ImageDetail, ImageSummary } from "../../../core/engine/mod.ts";
+import type { ApiVersion } from "../../../lib/api/version.ts";
 import { zeroTime } from "../../../lib/base/go-time.ts";
 import { getOwn } from "../../../lib/base/records.ts";
-import type { ApiVersion } from "../version.ts";
 import { unixSeconds } from "./time.ts";
 
 /** The values for an image in lists. -1 means that it was not counted. */

@@ -1,9 +1,9 @@
 import { type CgroupFacts, type ContainerRecord, logDrivers } from "../../../core/engine/mod.ts";
 import { builtInDrivers } from "../../../core/network/mod.ts";
+import { dockerVersion } from "../../../lib/api/version.ts";
 import type { NodeTLSInfo } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { SwarmInfo } from "../../../swarm/shared/mod.ts";
 import type { ApiSettings, HostFacts } from "../modules.ts";
-import { dockerVersion } from "../version.ts";
 import { swarmInfoJson } from "./swarm.ts";
 import { genericResourceJson } from "./task-spec.ts";
 import { rfc3339 } from "./time.ts";

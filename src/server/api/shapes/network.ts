@@ -6,8 +6,8 @@ import {
   predefinedNames,
   type RemoteName,
 } from "../../../core/network/mod.ts";
+import { type ApiVersion, currentVersion } from "../../../lib/api/version.ts";
 import { familyOf, formatCidr, type IpFamily, isUnspecified } from "../../../lib/base/ip.ts";
-import { type ApiVersion, currentVersion } from "../version.ts";
 
 export interface NetworkView {
   /** undefined in lists, which do not show the members. */

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   defaultSettings,
-  httpRoutingFeature,
+  httpRoutingSwarmHooks,
   proxyService,
   ReceivedRoutes,
 } from "../../../../src/features/http-routing/mod.ts";
@@ -16,7 +16,7 @@ import { initRequest, joinRequest, openTestNode } from "../../../../src/swarm/no
 const signal = new AbortController().signal;
 
 function openNodeWithHaproxy(ip: string) {
-  const features = [httpRoutingFeature(new ReceivedRoutes(silentLog))];
+  const features = [httpRoutingSwarmHooks(new ReceivedRoutes(silentLog))];
   return openTestNode(ip, { features, labels: { "weft.http": "haproxy" } });
 }
 

@@ -3,17 +3,17 @@
 
 import { Readable, type Writable } from "node:stream";
 import * as z from "zod";
+import { deliver } from "../../../../lib/api/backpressure.ts";
+import { type Call, json, type Reply } from "../../../../lib/api/call.ts";
+import { formatVersion } from "../../../../lib/api/version.ts";
 import { messageOf } from "../../../../lib/base/errors.ts";
 import { parseForeignJson } from "../../../../lib/base/json.ts";
 import { encodeFrame, type Hijacked } from "../../../../lib/wire/http/mod.ts";
 import { isOneOff } from "../../../../swarm/shared/mod.ts";
 import { shownHeaders } from "../../authorization.ts";
 import { jsonBytes, readBody } from "../../body.ts";
-import { type Call, json, type Reply, type Route } from "../../call.ts";
 import { anyTaskHeader } from "../../contract/mod.ts";
-import type { ApiModules } from "../../modules.ts";
-import { formatVersion } from "../../version.ts";
-import { deliver } from "../stream-pump.ts";
+import type { ApiModules, Route } from "../../modules.ts";
 import { locateContainer, locateExec, type RemoteTarget, remoteExecId } from "./locate.ts";
 import { callNode, type NodeCall } from "./node-call.ts";
 import { isAboutExec, isCapture, isForOneOff, isForwarded, nameOf } from "./routes.ts";

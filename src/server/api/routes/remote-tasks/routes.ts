@@ -1,4 +1,4 @@
-import type { Route } from "../../call.ts";
+import type { Route } from "../../modules.ts";
 
 /** Only for the container of `weft run`, which waits for its client. */
 const oneOffRoutes: ReadonlySet<string> = new Set(["POST /containers/{id}/attach", "POST /containers/{id}/resize"]);

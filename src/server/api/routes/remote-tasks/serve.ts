@@ -3,6 +3,10 @@
 import { addAbortListener } from "node:events";
 import { Duplex, PassThrough, Readable } from "node:stream";
 import type { ContainerRecord } from "../../../../core/engine/mod.ts";
+import type { Call, Reply } from "../../../../lib/api/call.ts";
+import { invalid } from "../../../../lib/api/errors.ts";
+import { Query } from "../../../../lib/api/query.ts";
+import { splitVersion } from "../../../../lib/api/version.ts";
 import { EngineError, invariant } from "../../../../lib/base/errors.ts";
 import { countSpentBytes } from "../../../../lib/base/spent-buffers.ts";
 import type {
@@ -15,12 +19,8 @@ import type { Hijacked } from "../../../../lib/wire/http/mod.ts";
 import type { Fields } from "../../../../swarm/shared/mod.ts";
 import { authorized, authorizersOf } from "../../authorization.ts";
 import { jsonBytes, parseJson } from "../../body.ts";
-import type { Call, Reply, Route } from "../../call.ts";
-import { invalid } from "../../errors.ts";
-import type { ApiModules } from "../../modules.ts";
-import { Query } from "../../query.ts";
+import type { ApiModules, Route } from "../../modules.ts";
 import type { Router } from "../../router.ts";
-import { splitVersion } from "../../version.ts";
 import { publishForContainer } from "../container-event.ts";
 import { isAboutExec, isForOneOff, isForwarded } from "./routes.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inputLimits } from "../../../lib/base/input-limits.ts";
+import { inputLimits } from "../base/input-limits.ts";
 import { checkListSizes } from "./list-sizes.ts";
 
 const listOf = (count: number) => Array.from({ length: count }, () => "");

@@ -14,7 +14,7 @@ import { publishNetworkRules } from "./leader/network-rules.ts";
 import { updatePolicy } from "./leader/policy-writes.ts";
 import { admitProtected, planPolicyRollback, rememberService } from "./leader/service-protection.ts";
 
-export const policyFeature: SwarmFeature = {
+export const policySwarmHooks: SwarmFeature = {
   migrations: [lockMigration],
   admitService: admitProtected,
   completeWrite(draft, change) {

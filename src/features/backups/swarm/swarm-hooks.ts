@@ -9,7 +9,7 @@ import {
 import { checkBackupLabels } from "./backup-labels.ts";
 import { suspendBackups } from "./suspend-backups.ts";
 
-export const backupsFeature: SwarmFeature = {
+export const backupsSwarmHooks: SwarmFeature = {
   admitService(_draft, { after }) {
     const spec = after?.spec;
     if (spec !== undefined) refusingAsInvalid(() => checkBackupLabels(spec));

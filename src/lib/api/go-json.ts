@@ -1,9 +1,9 @@
 import type * as z from "zod";
-import { getOwn } from "../../../lib/base/records.ts";
-import { withFieldNames } from "../../../lib/wire/json/go-fields.ts";
-import { invalid } from "../errors.ts";
+import { getOwn } from "../base/records.ts";
+import { withFieldNames } from "../wire/json/go-fields.ts";
+import { invalid } from "./errors.ts";
 
-export * from "../../../lib/wire/json/go-fields.ts";
+export * from "../wire/json/go-fields.ts";
 
 /**
  * Decodes a request body. compat: an empty body and null count as a body without fields. `type` is Go's name for the

@@ -1,6 +1,6 @@
 // Refuses a request body with too many entries in a list or map, before anything else reads it. Pure.
-import { inputLimits } from "../../../lib/base/input-limits.ts";
-import { invalid } from "../errors.ts";
+import { inputLimits } from "../base/input-limits.ts";
+import { invalid } from "./errors.ts";
 import { foldedName } from "./go-json.ts";
 
 const mountFields = ["mounts", "binds", "volumes", "volumesfrom", "tmpfs", "devices", "secrets", "configs"];

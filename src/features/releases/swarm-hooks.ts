@@ -6,7 +6,7 @@ import { PulledImages } from "./pulled-images.ts";
 import { checkReleases, type Proxies } from "./release-checks.ts";
 import { imagesOfRelease, releaseImages } from "./release-images.ts";
 
-export const releasesFeature: SwarmFeature = {
+export const releasesSwarmHooks: SwarmFeature = {
   imagesKeptBy: imagesOfRelease,
   lead: watchReleases,
   startOnNode: removeExpiredImages,

@@ -8,7 +8,7 @@ import { addressProgramKind } from "./resources/address-program.ts";
 import { floatingAddressKind } from "./resources/floating-address.ts";
 import { peerKind } from "./resources/peer.ts";
 
-export const edgeFeature: SwarmFeature = {
+export const edgeSwarmHooks: SwarmFeature = {
   admitService(draft, { before, after }) {
     const spec = after?.spec;
     if (spec !== undefined) refusingAsInvalid(() => checkEdgeLabels(draft, spec, before?.id ?? ""));

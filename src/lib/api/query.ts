@@ -1,4 +1,4 @@
-import { textOfName } from "../../lib/base/file-names.ts";
+import { textOfName } from "../base/file-names.ts";
 import { invalid } from "./errors.ts";
 
 /** The query parameters, read as Go's HTTP library does. */

@@ -1,4 +1,4 @@
-import { EngineError } from "../../lib/base/errors.ts";
+import { EngineError } from "../base/errors.ts";
 
 /** The minor number of a Docker API version. The major number has always been 1. */
 export type ApiVersion = number;

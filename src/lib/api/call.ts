@@ -1,7 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Duplex, Readable, Writable } from "node:stream";
-import type { Hijacked } from "../../lib/wire/http/mod.ts";
-import type { ApiModules } from "./modules.ts";
+import type { Hijacked } from "../wire/http/mod.ts";
 import type { Query } from "./query.ts";
 import type { ApiVersion } from "./version.ts";
 
@@ -52,7 +51,7 @@ export type Reply =
       readonly run: (out: Writable) => Promise<void>;
     };
 
-export type Handler = (call: Call, modules: ApiModules) => Promise<Reply> | Reply;
+type Handler<Modules> = (call: Call, modules: Modules) => Promise<Reply> | Reply;
 
 /** @param greeting the start of the output, if the client must get it together with the response. */
 export type Accept = (tty: boolean, greeting?: string) => Hijacked;
@@ -60,15 +59,16 @@ export type Accept = (tty: boolean, greeting?: string) => Hijacked;
 /**
  * Takes the connection over, or returns an ordinary reply. Errors before the call of `accept` are answered as usual.
  */
-type HijackHandler = (call: Call, modules: ApiModules, accept: Accept) => Promise<Reply | undefined>;
+type HijackHandler<Modules> = (call: Call, modules: Modules, accept: Accept) => Promise<Reply | undefined>;
 
-export type Route = {
+/** An endpoint, whose handler needs `Modules`. */
+export type RouteFor<Modules> = {
   readonly method: "GET" | "HEAD" | "POST" | "PUT" | "DELETE";
   /** A path such as `/containers/{id}/json`. `{name...}` also matches slashes. */
   readonly path: string;
   /** For a route that gives the same access as one of Docker's: the request that authorization plugins get instead. */
   readonly authorizedAs?: (call: Pick<Call, "version" | "params" | "query">) => EquivalentRequest;
-} & RouteHandler;
+} & RouteHandler<Modules>;
 
 /** A request with the same method, and a JSON body. */
 export interface EquivalentRequest {
@@ -76,9 +76,9 @@ export interface EquivalentRequest {
   readonly body: object;
 }
 
-export type RouteHandler =
-  | { readonly handle: Handler; readonly hijack?: undefined }
-  | { readonly hijack: HijackHandler; readonly handle?: undefined };
+export type RouteHandler<Modules> =
+  | { readonly handle: Handler<Modules>; readonly hijack?: undefined }
+  | { readonly hijack: HijackHandler<Modules>; readonly handle?: undefined };
 
 export function json(value: unknown, status = 200): Reply {
   return { kind: "json", status, value };

@@ -1,6 +1,6 @@
 import type * as z from "zod";
 
-export { type JsonOf, namedObject } from "../../../lib/wire/json/named-object.ts";
+export { type JsonOf, namedObject } from "../wire/json/named-object.ts";
 
 /** The contract of one route. The reference page and the OpenAPI file are made from it. */
 export interface Operation {

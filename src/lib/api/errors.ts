@@ -1,4 +1,4 @@
-import { EngineError, type ErrorCode, messageOf } from "../../lib/base/errors.ts";
+import { EngineError, type ErrorCode, messageOf } from "../base/errors.ts";
 
 /** The only table from kinds of errors to HTTP status codes. */
 export const statuses: Readonly<Record<ErrorCode, number>> = {

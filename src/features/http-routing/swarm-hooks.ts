@@ -21,7 +21,7 @@ import { routeFeed } from "./route-feed.ts";
 import { isRouted } from "./service.ts";
 
 /** @param routes gets the routes for this node's proxies. */
-export function httpRoutingFeature(routes: FeedListener): SwarmFeature {
+export function httpRoutingSwarmHooks(routes: FeedListener): SwarmFeature {
   return {
     migrations: [servedRoutersMigration, plainPasswordsMigration],
     admitService(_draft, { before, after, isRollback }) {
