@@ -82,30 +82,48 @@ export async function withLab(
   // Two checkouts may run the same file at once.
   await using _ = await takeLock(name);
   await labDown(lab, () => {});
+  try {
+    await withDiagnostics(lab, count, async () => {
+      await (prepare?.(lab) ?? copyImages(lab, count));
+      await useLab(lab, await labUp(lab, count, () => {}, new AbortController().signal), body);
+    });
+  } finally {
+    await labDown(lab, () => {});
+  }
+}
+
+/** Includes a lab in the diagnostics of the tests that fail during `work`, or by it. */
+export async function withDiagnostics(lab: Lab, count: number, work: () => Promise<void>): Promise<void> {
   const collect = () => readLabState(lab, count);
   using _collector = addCollector(collect);
   try {
-    await (prepare?.(lab) ?? copyImages(lab, count));
-    const hosts = await labUp(lab, count, () => {}, new AbortController().signal);
-    for (const host of hosts) up.add(host);
-    const [ended] = await Promise.allSettled([body(testLab(lab, hosts))]);
-    const cause = ended.status === "rejected" ? ended.reason : undefined;
-    for (const { hostname, logFile } of hosts) {
-      const log = await readFile(logFile, "utf8").catch(() => "");
-      const fault = log.split("\n").find((line) => faults.test(line));
-      if (fault !== undefined)
-        throw new Error(`weftd went wrong on ${hostname}: ${fault}\nThe test: ${String(cause)}`, { cause });
-    }
-    if (ended.status === "rejected") {
-      const reports = await Promise.all(hosts.map(stateOf));
-      throw new Error([cause instanceof Error ? cause.stack : String(cause), ...reports].join("\n"), { cause });
-    }
+    await work();
   } catch (error) {
     await collectNow(collect);
     throw error;
-  } finally {
-    up.clear();
-    await labDown(lab, () => {});
+  }
+}
+
+/** Runs `body` on a lab that is up. An unexpected error in any weftd's log fails the test. */
+export async function useLab(
+  lab: Lab,
+  hosts: readonly LabHost[],
+  body: (lab: TestLab) => Promise<void>,
+): Promise<void> {
+  for (const host of hosts) up.add(host);
+  const [ended] = await Promise.allSettled([body(testLab(lab, hosts))]);
+  for (const host of hosts) up.delete(host);
+
+  const cause = ended.status === "rejected" ? ended.reason : undefined;
+  for (const { hostname, logFile } of hosts) {
+    const log = await readFile(logFile, "utf8").catch(() => "");
+    const fault = log.split("\n").find((line) => faults.test(line));
+    if (fault !== undefined)
+      throw new Error(`weftd went wrong on ${hostname}: ${fault}\nThe test: ${String(cause)}`, { cause });
+  }
+  if (ended.status === "rejected") {
+    const reports = await Promise.all(hosts.map(stateOf));
+    throw new Error([cause instanceof Error ? cause.stack : String(cause), ...reports].join("\n"), { cause });
   }
 }
 
@@ -123,7 +141,7 @@ export async function readLabState(lab: Lab, count: number): Promise<Record<stri
   return Object.fromEntries((await Promise.all(hosts.map(filesOf))).flat());
 }
 
-/** The hosts of the lab that is up. */
+/** The hosts of the labs that are in use. */
 const up = new Set<LabHost>();
 
 /** Describes a host for the report of a failure: whether its weftd lives and answers, and its last messages. */

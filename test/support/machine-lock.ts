@@ -6,18 +6,29 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 const retryMs = 150;
 
+export interface Lock extends AsyncDisposable {
+  readonly name: string;
+}
+
 /** Waits until one of these locks is free, and takes it. */
-export async function takeLock(...names: readonly string[]): Promise<AsyncDisposable & { readonly name: string }> {
+export async function takeLock(...names: readonly string[]): Promise<Lock> {
   for (;;) {
-    for (const name of names) {
-      const lock = createServer().listen(`\0weft-test/${name}`);
-      try {
-        await once(lock, "listening");
-        return Object.assign(lock, { name });
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
-      }
-    }
+    const lock = await tryLock(...names);
+    if (lock !== undefined) return lock;
     await sleep(retryMs);
   }
+}
+
+/** Takes the first of these locks that is free, if there is one. */
+export async function tryLock(...names: readonly string[]): Promise<Lock | undefined> {
+  for (const name of names) {
+    const lock = createServer().listen(`\0weft-test/${name}`);
+    try {
+      await once(lock, "listening");
+      return Object.assign(lock, { name });
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
+    }
+  }
+  return undefined;
 }

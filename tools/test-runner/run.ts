@@ -2,12 +2,13 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "../../src/lib/base/errors.ts";
+import { openPool } from "../../test/shared-labs/pool.ts";
 import { keepCommand } from "../../test/support/built-command.ts";
 import { machineBudget, runWithinBudget } from "./budget.ts";
 import { checkScript, type Part } from "./choose.ts";
 import type { Display } from "./display.ts";
 import { planJobs } from "./jobs.ts";
-import { formatResult, type Print } from "./model.ts";
+import { type FileResult, formatResult, type Print } from "./model.ts";
 import { type Reporter, runMeasured } from "./script.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
@@ -16,13 +17,16 @@ export async function runParts(parts: readonly Part[], reporter: Reporter & Pick
   const { print } = reporter;
   await using _ = gainsByImages(parts) ? await labImages(print) : undefined;
   using _command = gainsByBuiltCommand(parts) ? builtCommand(print) : undefined;
+  await using pool = parts.some(sharesLabs) ? openPool(`${home}.weft/lab-pool.${process.pid}`) : undefined;
+  const finish = (result: FileResult) =>
+    reporter.finish({ ...result, cpuSeconds: result.cpuSeconds + (pool?.takeCpuSeconds(result.file) ?? 0) });
   const jobs = planJobs(parts, (file) => readFileSync(`${home}${file}`, "utf8"));
   using waiting = setTimeout(() => print("== waiting for other test runs on this machine"), 2000);
   await runWithinBudget(jobs, machineBudget, async ({ name, files }) => {
     clearTimeout(waiting);
     reporter.start(files);
     if (name === "full-kernel") await (await import("./machine.ts")).runMachine(home, files, reporter);
-    else await runProcess(files, reporter);
+    else await runProcess(files, { print, finish });
   });
 }
 
@@ -32,6 +36,10 @@ function runProcess(files: readonly string[], reporter: Reporter): Promise<void>
     { command: [process.execPath, ...process.execArgv, ...program], directory: home, files },
     reporter,
   );
+}
+
+function sharesLabs({ name }: Part): boolean {
+  return ["integration", "alone", "conformance"].includes(name);
 }
 
 /** The images need a lab of their own, which costs more than they save a few files outside an emulated machine. */

@@ -11,7 +11,7 @@ export { disablePurgeScript, purgeScript, removeDockerPackages } from "./docker-
 export { readEnvironment, writeEnvironment } from "./environment.ts";
 export { findLeftovers, forgetContainers, killLeftovers } from "./leftovers.ts";
 export { hostPaths, type Print } from "./model.ts";
-export { unmountBelow } from "./mounts.ts";
+export { mountsBelow, unmountBelow } from "./mounts.ts";
 export {
   allProcesses,
   commandOf,
