@@ -1,12 +1,9 @@
-// compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-
 import { create } from "@bufbuild/protobuf";
-import { type ContainerRecord, isProbed, killedExitCode, lostExit, volumeWarnings } from "../../../core/engine/mod.ts";
+import { type ContainerRecord, isProbed, volumeWarnings } from "../../../core/engine/mod.ts";
 import { withSignal } from "../../../lib/base/async.ts";
 import { Condition } from "../../../lib/base/condition.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
-import { readLabel } from "../../../lib/base/labels/read.ts";
 import { taskMessages } from "../../../lib/problems/mod.ts";
 import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import {
@@ -18,33 +15,18 @@ import {
 import { defaultDrainMs } from "../../shared/defaults.ts";
 import { checkHostAccess } from "../../shared/host-access.ts";
 import { isOneOff } from "../../shared/state/one-off.ts";
-import { findContainer, removeContainer, startContainer, stopContainer } from "./container-actions.ts";
-import { staysUnhealthy } from "./needed-services.ts";
-import { ensureTaskImage } from "./prepare-task.ts";
-import { fitToHost, untilBindsAnswer, untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
+import { findContainer, removeContainer, stopContainer } from "./container-actions.ts";
+import { whenPortIsFree } from "./prerequisites.ts";
 import type { RunnerContext, RunnerEngine } from "./runner-context.ts";
-import { preparedByFeature, taskContainer } from "./task-container.ts";
-import { fetchContents, updateContents } from "./task-contents.ts";
-import { taskFiles } from "./task-payloads.ts";
+import { preparedByFeature } from "./task-container.ts";
+import { checkNotLost, completionOf, TaskExit } from "./task-exit.ts";
+import { TaskHealth } from "./task-health.ts";
+import { TaskLauncher } from "./task-launcher.ts";
 import { TaskPorts } from "./task-ports.ts";
 import type { StoredTask } from "./task-records.ts";
 import { isEnd, nextStatus, type StatusFields, statusOfContainer, statusOfPorts } from "./task-status.ts";
-import { claimVolume, untilVolumesReleased } from "./task-volumes.ts";
 
 const retryMs = 1000;
-
-/** The end of a run, as it is reported. */
-class TaskExit extends Error {
-  readonly exitCode: number;
-  /** The status message, if the program has not caused its end. */
-  readonly statusMessage: string | undefined;
-
-  constructor(exitCode: number, cause: string, statusMessage?: string) {
-    super(`task: non-zero exit (${exitCode})${cause === "" ? "" : `: ${cause}`}`);
-    this.exitCode = exitCode;
-    this.statusMessage = statusMessage;
-  }
-}
 
 /** The reason to stop a task that its manager still wants. */
 class HostShutdown extends Error {}
@@ -65,10 +47,8 @@ export class TaskRunner {
   /** `stored`: it is from before a restart, and no manager has sent it since. */
   #assignment: "stored" | "current" | "withdrawn";
   readonly #changed = new Condition();
-  #isUnhealthy = false;
-  readonly #remarks: string[] = [];
+  readonly #launcher: TaskLauncher;
   #isGraceless = false;
-  #volumeNames: readonly string[] = [];
 
   /** @param known `isNewHere`: this node has no record of the task, whatever state its manager reports. */
   constructor(context: RunnerContext, known: StoredTask & { readonly isNewHere?: boolean }) {
@@ -79,6 +59,10 @@ export class TaskRunner {
     this.#isNewHere = isNewHere;
     this.#assignment = isNewHere ? "current" : "stored";
     this.#desired = task.desiredState;
+    this.#launcher = new TaskLauncher(context, {
+      task: () => this.#task,
+      untilCurrent: (signal) => this.#changed.until(() => this.#assignment === "current", signal),
+    });
     if (this.#desired >= TaskState.SHUTDOWN) this.#halt();
   }
 
@@ -92,7 +76,7 @@ export class TaskRunner {
 
   /** The volumes of the container that is being prepared. */
   get volumeNames(): readonly string[] {
-    return this.#volumeNames;
+    return this.#launcher.volumeNames;
   }
 
   get isAssigned(): boolean {
@@ -183,7 +167,7 @@ export class TaskRunner {
       if (this.#status.state < TaskState.ACCEPTED) await this.#advance(TaskState.ACCEPTED, "accepted");
       if (container === undefined || this.#status.state < TaskState.READY) {
         if (this.#status.state < TaskState.PREPARING) await this.#advance(TaskState.PREPARING, "preparing");
-        container = await this.#prepare(engine, container, signal);
+        container = await this.#launcher.prepare(engine, container, signal);
         await this.#advance(TaskState.READY, "prepared");
         crashPoint("task.prepared");
       }
@@ -223,95 +207,24 @@ export class TaskRunner {
    * Otherwise it does so after a delay.
    */
   async #reportCanStart(signal: AbortSignal): Promise<void> {
-    const { engine, node, clock, log } = this.#context;
     try {
-      const { images, defaults } = await engine();
-      const { spec } = taskContainer(this.#task, {
-        features: this.#context.features,
-        node: node(),
-        defaults: defaults(),
-        files: [],
-      });
-      if (!(await untilPrerequisitesExist({ images, clock }, spec, signal))) return;
+      if (!(await this.#launcher.untilStartable(signal))) return;
       await this.#advance(TaskState.REJECTED, taskMessages.canStart, { err: this.#status.err });
     } catch (error) {
-      if (!signal.aborted) log.info("cannot check a rejected task's requirements", { task: this.#task.id, error });
+      if (signal.aborted) return;
+      this.#context.log.info("cannot check a rejected task's requirements", { task: this.#task.id, error });
     }
-  }
-
-  async #prepare(
-    engine: RunnerEngine,
-    existing: ContainerRecord | undefined,
-    signal: AbortSignal,
-  ): Promise<ContainerRecord> {
-    const { ensureNetworks } = this.#context;
-    const task = this.#task;
-    // This happens before the image is pulled, so that impossible tasks fail at once.
-    this.#context.checkAble(task);
-    const { host } = taskContainer(task, {
-      features: this.#context.features,
-      node: this.#context.node(),
-      defaults: engine.defaults(),
-      files: [],
-    }).spec;
-    this.#volumeNames = host.mounts.flatMap(({ type, source }) => (type === "volume" ? source : []));
-    // An earlier task's anonymous volume would be deleted with that task, even while this one waits for its image.
-    for (const name of this.#volumeNames) await engine.volumes.adopt(name);
-    const ready = Promise.all([ensureNetworks(task, signal), ensureTaskImage(this.#context, task, signal)]);
-    const [, imageRemark] = await withSignal(ready, signal);
-    if (imageRemark !== undefined) this.#remarks.push(imageRemark);
-    await fetchContents(this.#context, task, signal);
-    const files = await this.#ensureFiles(engine, signal);
-    if (existing !== undefined) return existing;
-    const { name, spec: wanted } = taskContainer(task, {
-      features: this.#context.features,
-      node: this.#context.node(),
-      defaults: engine.defaults(),
-      files,
-    });
-    await untilBindsAnswer(wanted, signal);
-    const { spec, remarks } = await fitToHost(wanted, signal);
-    this.#remarks.push(...remarks);
-    await this.#claimVolumes(engine, signal);
-    const { id } = await this.#context.starts.run("create", () => engine.containers.create(spec, name, signal), signal);
-    crashPoint("task.created");
-    return engine.containers.find(id);
-  }
-
-  /** Called before the container's creation, which would make a missing volume, and again before its start. */
-  async #claimVolumes({ containers, volumes }: RunnerEngine, signal: AbortSignal): Promise<void> {
-    if (this.#task.weftVolumes.length === 0) return;
-    // Another copy may have superseded this node's while it was away.
-    await this.#changed.until(() => this.#assignment === "current", signal);
-    await untilVolumesReleased(this.#task, { ...this.#context, containers }, signal);
-    signal.throwIfAborted();
-    for (const claim of this.#task.weftVolumes) await claimVolume(volumes, claim);
-  }
-
-  async #ensureFiles(engine: RunnerEngine, signal: AbortSignal) {
-    const { dependencies } = this.#context;
-    const files = await taskFiles(this.#task, this.#context.node(), (kind, id) => dependencies.get(kind, id, signal));
-    return engine.files.ensure(this.#task.id, files);
   }
 
   /** Starts the container if necessary, and follows it to its end. The task is STARTING or later. */
   async #follow(engine: RunnerEngine, containerId: string, signal: AbortSignal): Promise<void> {
     const { containers } = engine;
-    const health = this.#watchHealth(containers, containerId, signal);
-    using _listener = health.listener;
+    using health = new TaskHealth({ ...this.#context, containers, containerId, task: () => this.#task }, signal);
     const before = containers.find(containerId);
-    if (before.state.kind === "exited" && before.state.exitCode === lostExit.exitCode) {
-      throw new TaskExit(lostExit.exitCode, before.state.error, taskMessages.endedWithHost);
-    }
-    if (before.state.kind !== "created") this.#keepNetworks(signal);
-    else {
-      await this.#context.ensureNetworks(this.#task, signal);
-      await this.#ensureFiles(engine, signal);
-      await this.#claimVolumes(engine, signal);
-      this.#remarks.push(...(await updateContents(this.#context, this.#task, signal)));
-      await this.#context.starts.run("start", () => startContainer(containers, containerId, signal), signal);
-      crashPoint("task.started");
-    }
+    checkNotLost(before);
+    if (before.state.kind === "created") await this.#launcher.start(engine, containerId, signal);
+    else this.#keepNetworks(signal);
+
     const exited = containers.wait(containerId, "not-running", signal);
     exited.catch(() => {});
     const started = containers.find(containerId);
@@ -320,14 +233,14 @@ export class TaskRunner {
       await this.#context.networks().introduce(started.sandboxId);
     }
     const isHealthy = isProbed(started)
-      ? await withSignal(Promise.race([health.settled, exited.then(() => false)]), signal)
+      ? await withSignal(Promise.race([health.healthy, exited.then(() => false)]), signal)
       : true;
 
     const container = () => containers.find(containerId);
     const ports = new TaskPorts(this.#context, { task: this.#task, container, reported: this.#status.weftListening });
     if (isHealthy && isStarting) {
       const onWaiting = (fields: StatusFields) => this.#advance(TaskState.STARTING, "starting", fields);
-      this.#remarks.push(...(await ports.activateWhenListening(onWaiting, signal)));
+      this.#launcher.remarks.push(...(await ports.activateWhenListening(onWaiting, signal)));
     } else if (isHealthy) await ports.activate();
 
     const running = container();
@@ -339,14 +252,15 @@ export class TaskRunner {
           // A rolling update creates its next task on this report, and may have no other task to learn from.
           listening: ports.listening,
           // `docker service ps` shows this text.
-          err: [...this.#remarks, ...volumeWarnings(running.mounts)].join("; "),
+          err: [...this.#launcher.remarks, ...volumeWarnings(running.mounts)].join("; "),
         });
         crashPoint("task.running");
       } else this.reportAgain();
     }
     using _reports = this.#status.state === TaskState.RUNNING ? this.#reportPorts(ports, signal) : undefined;
     const exitCode = await withSignal(exited, signal);
-    await this.#finish(findContainer(containers, this.#task.id), exitCode);
+    const end = { exitCode, isUnhealthy: health.isUnhealthy };
+    await this.#advance(TaskState.COMPLETE, "finished", completionOf(findContainer(containers, this.#task.id), end));
   }
 
   /** The time of the status stays that of the start. */
@@ -357,71 +271,10 @@ export class TaskRunner {
     }, signal);
   }
 
-  #reaches({ sandboxId = "" }: ContainerRecord, service: string): boolean {
-    return this.#context.networks().isAvailable(sandboxId, service);
-  }
-
   /** For a container from before the restart: marks its networks as used when the manager has sent them. */
   #keepNetworks(signal: AbortSignal): void {
     const act = () => this.#context.ensureNetworks(this.#task, signal);
     this.#persistently("the networks of a running task are not confirmed yet", signal, act).catch(() => {}); // the task's end
-  }
-
-  /** Watches the container's health and stops an unhealthy one. `settled`: whether it has become healthy. */
-  #watchHealth(containers: RunnerEngine["containers"], containerId: string, signal: AbortSignal) {
-    const settled = Promise.withResolvers<boolean>();
-    const see = (action: string) => {
-      if (action === "health_status: healthy") settled.resolve(true);
-      if (action !== "health_status: unhealthy") return;
-      this.#stopUnhealthy(containers, containerId, signal).catch((error: unknown) => {
-        if (!signal.aborted) this.#context.log.error("cannot stop an unhealthy task", { task: this.#task.id, error });
-      });
-    };
-    const listener = containers.events(({ id, action }) => {
-      if (id === containerId) see(action);
-    });
-    const status = containers.find(containerId).health?.status;
-    if (containers.find(containerId).state.kind === "running" && status !== undefined) see(`health_status: ${status}`);
-    return { listener, settled: settled.promise };
-  }
-
-  /** Stops an unhealthy container. Once begun, the stop continues when the task must stop, because it ends in the same way. */
-  async #stopUnhealthy(
-    containers: RunnerEngine["containers"],
-    containerId: string,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const needed = readLabel(this.#task.serviceAnnotations?.labels, "weft.unhealthy-without") ?? [];
-    const lacksService = () => needed.some((name) => !this.#reaches(containers.find(containerId), name));
-    const failures = () => {
-      const { state, health } = containers.find(containerId);
-      return state.kind === "running" && health?.status === "unhealthy" ? health.failingStreak : undefined;
-    };
-    if (lacksService() && !(await staysUnhealthy({ failures, lacksService, clock: this.#context.clock }, signal)))
-      return;
-    if (this.#isUnhealthy) return;
-    this.#isUnhealthy = true;
-    await stopContainer({ ...this.#context, containers }, containerId, new AbortController().signal);
-  }
-
-  async #finish(container: ContainerRecord | undefined, exitCode: number): Promise<void> {
-    const state = container?.state;
-    const runtime = { ...statusOfContainer(container), exitCode };
-    const isOom = state?.kind === "exited" && state.oomKilled;
-    const oomNote = isOom ? "one of its processes was killed: out of memory" : "";
-    if (exitCode !== 0) {
-      if (this.#isUnhealthy) throw new TaskExit(exitCode, "dockerexec: unhealthy container");
-      if (container === undefined || container.stoppedByUser) {
-        throw new TaskExit(exitCode, "", taskMessages.stoppedByUser);
-      }
-      const cause = state?.kind === "exited" ? state.error : "";
-      throw new TaskExit(exitCode, isOom && exitCode === killedExitCode ? "out of memory" : oomNote || cause);
-    }
-    if (this.#isUnhealthy) throw new Error("task: unhealthy container");
-    await this.#advance(TaskState.COMPLETE, "finished", {
-      ...runtime,
-      err: oomNote,
-    });
   }
 
   async #fail(error: unknown): Promise<void> {
