@@ -1,21 +1,16 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { newSwarmId } from "../../../lib/base/ids.ts";
 import { isolate } from "../../../lib/base/isolate.ts";
-import { readLabel } from "../../../lib/base/labels/read.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Random } from "../../../lib/base/random.ts";
-import type { Cluster, Node, Secret, Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import type { Node, Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { listeningPortsOf } from "../../shared/awaited-ports.ts";
 import type { Features } from "../../shared/feature.ts";
 import { takenPortsOf } from "../../shared/port-takeover.ts";
-import type { Draft, ObjectChange, ObjectStore } from "../../shared/state/objects.ts";
+import type { Draft, ObjectStore } from "../../shared/state/objects.ts";
 import { ReconcileLoop } from "../../shared/state/reconcile-loop.ts";
-import { registryOf } from "../../shared/state/registries.ts";
-import { cannotStart, hasBecomeStartable, stateOf } from "../../shared/state/tasks.ts";
 import type { RebalanceReport } from "../../shared/swarm.ts";
 import { isWithData } from "../../shared/volumes/locations.ts";
-import { isDrainedNode } from "../../shared/volumes/moves.ts";
 import { runsOnWhileDrained } from "../scheduler/drained-nodes.ts";
 import { applyStep } from "./apply-step.ts";
 import { startingNeeds } from "./boot-order.ts";
@@ -35,9 +30,10 @@ import { planRoutePort } from "./route-port.ts";
 import { planRuns } from "./schedules.ts";
 import { showFailure } from "./show-failure.ts";
 import { Siblings } from "./siblings.ts";
-import { isDown, isJob, isOpen, slotKey } from "./slots.ts";
+import { isJob, slotKey } from "./slots.ts";
 import { isStackStarting } from "./stack-start.ts";
 import { isFirstHere, reasonOf, stillAwaited } from "./start-order.ts";
+import { Worklist } from "./worklist.ts";
 
 /** The most services in one write, so that others can write in between. */
 const batchSize = 32;
@@ -70,53 +66,38 @@ export class Orchestrator implements Disposable {
   readonly #crashLoops: CrashLoops;
   readonly #rebalances: Rebalances;
   readonly #rounds: ReconcileLoop;
-  readonly #dirty = new Set<string>();
-  readonly #dirtyNodes = new Set<string>();
-  readonly #timers = new Map<string, Disposable>();
-  /** Services that every change of a node may affect. */
-  readonly #everywhere = new Set<string>();
-  /** Services that wait for a service with this name. */
-  readonly #waiting = new Map<string, Set<string>>();
-  #listening: Disposable | undefined;
+  readonly #worklist: Worklist;
   #isClosed = false;
 
   constructor(options: OrchestratorOptions) {
     this.#options = options;
     const check = (ids: Iterable<string>) => {
-      for (const id of ids) this.#dirty.add(id);
-      this.#wake();
+      for (const id of ids) this.#worklist.services.add(id);
+      this.#worklist.wake();
     };
     this.#rebalances = new Rebalances(options, check);
     this.#crashLoops = new CrashLoops(options.clock, check);
     this.#memory = new RestartHistory(options.clock, (taskId) => this.#rebalances.isLeaving(taskId));
     this.#rounds = new ReconcileLoop(() => this.#round(), { ...options, name: "orchestrator" });
+    this.#worklist = new Worklist({
+      ...options,
+      memory: this.#memory,
+      crashLoops: this.#crashLoops,
+      rebalances: this.#rebalances,
+      onWork: () => this.#rounds.trigger(),
+    });
   }
 
   /** Checks every service once. */
   start(): void {
-    const { objects, log } = this.#options;
-    this.#listening = objects.changes.listen((changes) => {
-      for (const change of changes) isolate(log, change, () => this.#onChange(change));
-      this.#wake();
-    });
-    for (const service of objects.list("service")) this.#recordService(service.id, service);
-    // Their services may have been removed while no manager ran.
-    for (const task of objects.list("task")) {
-      if (task.serviceId === "") continue;
-      isolate(log, { kind: "task", id: task.id }, () => this.#memory.know(task));
-      this.#dirty.add(task.serviceId);
-      if (task.nodeId !== "") this.#dirtyNodes.add(task.nodeId);
-    }
-    this.#wake();
+    this.#worklist.start();
   }
 
   [Symbol.dispose](): void {
     this.#isClosed = true;
     this.#rounds[Symbol.dispose]();
     this.#rebalances[Symbol.dispose]();
-    this.#listening?.[Symbol.dispose]();
-    for (const timer of this.#timers.values()) timer[Symbol.dispose]();
-    this.#timers.clear();
+    this.#worklist[Symbol.dispose]();
   }
 
   /** Moves services' tasks to where they would be placed now. Returns the moves before they begin. */
@@ -135,202 +116,49 @@ export class Orchestrator implements Disposable {
     return report;
   }
 
-  #onChange(change: ObjectChange): void {
-    switch (change.kind) {
-      case "service":
-        this.#onServiceChange(change);
-        break;
-      case "task":
-        this.#memory.observe(change.before, change.after);
-        this.#observeCrashes(change.before, change.after);
-        this.#recordTask(change.before, change.after);
-        break;
-      case "node":
-        this.#onNodeChange(change);
-        break;
-      case "cluster":
-        if (historyOf(change.before) === historyOf(change.after)) break;
-        for (const { id } of this.#options.objects.list("service")) this.#dirty.add(id);
-        break;
-      case "secret":
-        if (change.after !== undefined && registryOf(change.after) !== undefined) this.#giveHope(change.after);
-        break;
-      case "volume":
-        for (const { location } of change.before?.spec?.bindings ?? []) this.#checkDrained(location?.nodeId);
-        break;
-      case "network":
-        if (change.after === undefined) this.#crashLoops.forgetNetwork(change.id);
-        break;
-      case "move":
-      case "config":
-        break;
-    }
-  }
-
-  #observeCrashes(before: Task | undefined, after: Task | undefined): void {
-    if (after === undefined) return;
-    if (before === undefined) {
-      if (after.spec?.runtime.case === "attachment") this.#crashLoops.noteArrival(after);
-    } else if (this.#options.objects.get("service", after.serviceId) !== undefined) {
-      this.#crashLoops.observe(before, after);
-    }
-  }
-
-  #onServiceChange({ id, before, after }: Extract<ObjectChange, { kind: "service" }>): void {
-    this.#recordService(id, after);
-    if (after === undefined) {
-      this.#stopWaiting(id);
-      this.#memory.forgetService(id);
-      this.#crashLoops.forgetService(id);
-    }
-
-    const isAddedOrRemoved = before === undefined || after === undefined;
-    if (isAddedOrRemoved) this.#wakeWaiting((after ?? before)?.spec?.annotations?.name);
-  }
-
-  #onNodeChange({ id: nodeId, before, after }: Extract<ObjectChange, { kind: "node" }>): void {
-    this.#rebalances.recordNode(before, after);
-
-    const isAddedOrRemoved = before === undefined || after === undefined;
-    if (!isAddedOrRemoved && !concerns(before, after)) return;
-
-    for (const task of this.#options.objects.tasksOf("node", nodeId)) this.#dirty.add(task.serviceId);
-    for (const id of this.#everywhere) this.#dirty.add(id);
-    // The tasks that attach containers to networks have no service.
-    this.#dirty.delete("");
-    this.#dirtyNodes.add(nodeId);
-
-    if (after !== undefined && isOpen(after)) this.#giveHope(after);
-
-    // It may have been the last node to which tasks of a drained one could move.
-    const mayBeClosed = after === undefined || isDown(after) || before?.spec !== after.spec;
-    if (mayBeClosed) for (const { id } of this.#options.objects.list("node")) this.#checkDrained(id);
-  }
-
-  /**
-   * Notes a change after which tasks may start that could not start before. Their services need not wait any longer.
-   */
-  #giveHope(cause: Node | Secret): void {
-    this.#memory.hope(cause);
-    for (const id of this.#timers.keys()) this.#dirty.add(id);
-  }
-
-  /** Tasks that have stayed on a drained node with a volume may have to leave now. */
-  #checkDrained(nodeId: string | undefined): void {
-    const { objects } = this.#options;
-    if (nodeId === undefined || !isDrainedNode(objects, nodeId)) return;
-    for (const { serviceId } of objects.tasksOf("node", nodeId)) if (serviceId !== "") this.#dirty.add(serviceId);
-  }
-
-  #recordService(id: string, service: Service | undefined): void {
-    this.#dirty.add(id);
-    this.#rebalances.recordService(id, service);
-    const mode = service?.spec?.mode.case;
-    if (mode === "global" || mode === "globalJob") this.#everywhere.add(id);
-    else this.#everywhere.delete(id);
-  }
-
-  /** A task's normal progress to RUNNING needs no decision. */
-  #recordTask(before: Task | undefined, after: Task | undefined): void {
-    const task = after ?? before;
-    if (task === undefined || task.serviceId === "") return;
-    const isSteps =
-      before !== undefined &&
-      after !== undefined &&
-      before.desiredState === after.desiredState &&
-      (stateOf(after) < TaskState.RUNNING || stateOf(before) === stateOf(after));
-    // The task that the new one should replace may be in its way.
-    const isRefused = after !== undefined && cannotStart(after) && after.status?.err !== before?.status?.err;
-    const mayWait = task.desiredState === TaskState.READY && this.#awaitsOthers(task);
-    if (!isSteps || mayWait || isRefused || this.#hasRelevantPorts(task)) this.#dirty.add(task.serviceId);
-    if (!isSteps || isRefused) this.#wakeWaiting(task.serviceAnnotations?.name);
-    if (after !== undefined && hasBecomeStartable(before, after)) {
-      this.#memory.hope(after, task.serviceId);
-      this.#dirty.add(task.serviceId);
-    }
-  }
-
-  /** Whether the task's ports may fail its update, or are new for the version that has worked. */
-  #hasRelevantPorts(task: Task): boolean {
-    if (task.status?.weftListening === undefined) return false;
-    if (stateOf(task) < TaskState.RUNNING) return task.weftMustListen;
-
-    const [worked] = this.#options.objects.get("service", task.serviceId)?.weftWorked ?? [];
-    return worked !== undefined && listeningPortsOf(task).some((port) => !worked.ports.includes(port));
-  }
-
-  /** A label can be added to a service without a new task. */
-  #awaitsOthers({ serviceId }: Task): boolean {
-    const { labels = {} } = this.#options.objects.get("service", serviceId)?.spec?.annotations ?? {};
-    return "weft.start-after" in labels || readLabel(labels, "weft.unhealthy-without") !== undefined;
-  }
-
-  /** Checks the services that wait for this name. Those that still have to wait report it again. */
-  #wakeWaiting(name: string | undefined): void {
-    const ids = name === undefined ? undefined : this.#waiting.get(name);
-    if (name === undefined || ids === undefined) return;
-    this.#waiting.delete(name);
-    for (const id of ids) this.#dirty.add(id);
-  }
-
   /** Why the service's new tasks must wait. */
   #waitsFor(draft: Draft, service: Service): string | undefined {
     const awaited = stillAwaited(draft, service);
-    for (const { names } of awaited) this.#noteWaiting(service, names);
+    for (const { names } of awaited) this.#worklist.noteWaiting(service, names);
     return reasonOf(awaited);
   }
 
   #startingNeeds(draft: Draft, service: Service): readonly string[] {
     const names = startingNeeds(draft, service);
-    this.#noteWaiting(service, names);
+    this.#worklist.noteWaiting(service, names);
     return names;
   }
 
-  #noteWaiting(service: Service, names: readonly string[]): void {
-    for (const name of names) {
-      const ids = this.#waiting.get(name) ?? new Set();
-      this.#waiting.set(name, ids.add(service.id));
-    }
-  }
-
-  #stopWaiting(serviceId: string): void {
-    for (const [name, ids] of this.#waiting) if (ids.delete(serviceId) && ids.size === 0) this.#waiting.delete(name);
-  }
-
-  #wake(): void {
-    if (this.#dirty.size + this.#dirtyNodes.size > 0) this.#rounds.trigger();
-  }
-
   async #round(): Promise<void> {
-    const nodes = [...this.#dirtyNodes];
-    this.#dirtyNodes.clear();
-    const services = [...this.#dirty].slice(0, batchSize);
-    for (const id of services) this.#dirty.delete(id);
+    const nodes = [...this.#worklist.nodes];
+    this.#worklist.nodes.clear();
+    const services = [...this.#worklist.services].slice(0, batchSize);
+    for (const id of services) this.#worklist.services.delete(id);
     try {
       await this.#options.objects.write((draft) => {
         for (const id of nodes) {
-          if (draft.isFull) this.#dirtyNodes.add(id);
+          if (draft.isFull) this.#worklist.nodes.add(id);
           else isolate(this.#options.log, { kind: "node", id }, () => this.#reconcileNode(draft, id));
         }
         for (const id of services) this.#reconcileIsolated(draft, id);
       });
     } catch (error) {
       // Nothing was written, so everything must be looked at again.
-      for (const id of nodes) this.#dirtyNodes.add(id);
+      for (const id of nodes) this.#worklist.nodes.add(id);
       for (const id of services) {
-        this.#dirty.add(id);
+        this.#worklist.services.add(id);
         this.#rebalances.forgetMove(id);
       }
       throw error;
     }
-    this.#wake();
+    this.#worklist.wake();
   }
 
   #reconcileNode(draft: Draft, id: string): void {
     const tasks = draft.tasksOf("node", id);
     this.looked += tasks.length + 1;
     const end = (task: Task) => {
-      if (draft.isFull) this.#dirtyNodes.add(id);
+      if (draft.isFull) this.#worklist.nodes.add(id);
       else draft.put("task", withConfirmedEnd(draft, task));
     };
     for (const task of planNode(draft.get("node", id), tasks, this.#nowMs())) end(task);
@@ -340,7 +168,7 @@ export class Orchestrator implements Disposable {
   /** An error in one service must not affect others. Its tasks show it until a later attempt succeeds. */
   #reconcileIsolated(draft: Draft, id: string): void {
     const failure = isolate(this.#options.log, { kind: "service", id }, () => this.#reconcile(draft, id));
-    if (failure !== undefined) this.#scheduleAt(id, this.#nowMs() + retryMs);
+    if (failure !== undefined) this.#worklist.scheduleAt(id, this.#nowMs() + retryMs);
     showFailure(draft, id, failure);
   }
 
@@ -349,7 +177,7 @@ export class Orchestrator implements Disposable {
     let recheckMs: number | undefined;
     for (let pass = 0; ; pass++) {
       if (draft.isFull) {
-        this.#dirty.add(id);
+        this.#worklist.services.add(id);
         return;
       }
       const plan = this.#plan(draft, id);
@@ -362,7 +190,7 @@ export class Orchestrator implements Disposable {
       }
       this.#applyPlan(draft, id, plan);
     }
-    this.#scheduleAt(id, recheckMs);
+    this.#worklist.scheduleAt(id, recheckMs);
   }
 
   #plan(draft: Draft, id: string): Plan {
@@ -372,7 +200,7 @@ export class Orchestrator implements Disposable {
     this.looked += tasks.length + 1;
     if (cluster === undefined) return nothing;
     const node = (nodeId: string) => draft.get("node", nodeId);
-    if (service === undefined || service.pendingDelete) return planRemoval(service, tasks, node);
+    if (service === undefined || service.pendingDelete) return planRemoval(tasks, node);
     const nodes = (): readonly Node[] => {
       const all = draft.list("node");
       this.looked += all.length;
@@ -445,18 +273,6 @@ export class Orchestrator implements Disposable {
     return isFirstHere(this.#memory, task, siblings.inSlot(task)) && this.#waitsFor(draft, service) !== undefined;
   }
 
-  #scheduleAt(id: string, atMs: number | undefined): void {
-    this.#timers.get(id)?.[Symbol.dispose]();
-    this.#timers.delete(id);
-    if (atMs === undefined || this.#isClosed) return;
-    const timer = this.#options.clock.after(Math.max(1, atMs - this.#nowMs()), () => {
-      this.#timers.delete(id);
-      this.#dirty.add(id);
-      this.#wake();
-    });
-    this.#timers.set(id, timer);
-  }
-
   #nowMs(): number {
     return this.#options.clock.wall().getTime();
   }
@@ -483,29 +299,10 @@ function planOf(view: ServiceView): Plan {
 }
 
 /** Removes a deleted service with its tasks. A service that is marked for deletion goes with its last task. */
-function planRemoval(
-  _service: Service | undefined,
-  tasks: readonly Task[],
-  node: (id: string) => Node | undefined,
-): Plan {
+function planRemoval(tasks: readonly Task[], node: (id: string) => Node | undefined): Plan {
   const steps = tasks.flatMap((task): readonly Step[] => {
     if (task.desiredState !== TaskState.REMOVE) return [{ kind: "desire", task, state: TaskState.REMOVE }];
     return isRemovable({ node }, task) ? [{ kind: "delete", task }] : [];
   });
   return { steps, recheckMs: undefined };
-}
-
-/** Whether anything relevant for placing or moving tasks changed. */
-function concerns(before: Node, after: Node): boolean {
-  return (
-    before.status?.state !== after.status?.state ||
-    before.status?.addr !== after.status?.addr ||
-    before.spec !== after.spec ||
-    before.role !== after.role ||
-    before.description !== after.description
-  );
-}
-
-function historyOf(cluster: Cluster | undefined): bigint | undefined {
-  return cluster?.spec?.orchestration?.taskHistoryRetentionLimit;
 }
