@@ -18,12 +18,11 @@ import type { Node } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../lib/wire/gen/swarm_specs_pb.ts";
 import { type EncryptionKey, IssuanceStatus_State } from "../../lib/wire/gen/swarm_types_pb.ts";
 import type { UnderlayDirectory } from "../../lib/wire/gen/underlay_pb.ts";
-import type { Manager } from "../manager/mod.ts";
 import type { SessionPath } from "../shared/address-problem.ts";
 import type { CertificateStore } from "../shared/ca/certificate-store.ts";
 import { identityOf, parseBundle } from "../shared/ca/chain.ts";
 import { type NodeCredentials, type Role, roleOf } from "../shared/ca/model.ts";
-import { dialManager, type ManagerConnection, type ManagerRoute, trustOf } from "../shared/connection.ts";
+import type { ManagerRoute } from "../shared/connection.ts";
 import { defaultDataPathPort } from "../shared/defaults.ts";
 import type { NodeContext } from "../shared/feature.ts";
 import { hostOf } from "../shared/host-of.ts";
@@ -31,7 +30,7 @@ import { chosenGatewaySubnetsOf } from "../shared/host-options.ts";
 import { probeHost } from "../shared/host-probe.ts";
 import { gossipSubsystem, ipsecSubsystem } from "../shared/key-subsystems.ts";
 import { describeOlderLeader, isFromOlderLeader } from "../shared/node-release.ts";
-import { type ManagerPeer, Remotes } from "../shared/remotes.ts";
+import type { ManagerPeer } from "../shared/remotes.ts";
 import type { NodeResources, ResourceUpdate } from "../shared/resources/table.ts";
 import { taskNodeOf } from "../shared/templates/task-scope.ts";
 import { refusal } from "../shared/texts.ts";
@@ -41,13 +40,12 @@ import { checkDemotion } from "./agent/demotion.ts";
 import { describeNode, type EngineFacts } from "./agent/description.ts";
 import { EncryptionSupport } from "./agent/encryption-support.ts";
 import { refusedPromotion } from "./agent/foreign-managers.ts";
-import { findMovedManagers } from "./agent/moved-managers.ts";
-import { confirmNewManagers } from "./agent/new-managers.ts";
 import { SharedAssignments } from "./agent/shared-assignments.ts";
 import { Worker } from "./agent/worker.ts";
 import { signOwn } from "./credentials.ts";
 import { fetchImage } from "./images/fetch-image.ts";
 import { replicateImages } from "./images/replicate-images.ts";
+import { KnownManagers, type ManagerAccess } from "./known-managers.ts";
 import { NodeGossip } from "./node-gossip.ts";
 import { DownNodes } from "./peers/down-nodes.ts";
 import { gossipKeysFile } from "./peers/restart-files.ts";
@@ -82,25 +80,19 @@ export interface ActiveNodeOptions
   readonly log: Log;
 }
 
-export interface ActiveNodeStart {
-  readonly nodeId: string;
+export interface ActiveNodeStart extends ManagerAccess {
   readonly credentials: NodeCredentials;
   readonly bindAddress: IpAddress;
-  readonly advertiseAddress: IpAddress;
   readonly dataPathAddress: IpAddress;
   readonly isDataPathOutside: boolean;
   /** The port as far as it is known from earlier; undefined if it is not. */
   readonly dataPathPort: number | undefined;
-  readonly managers: readonly ManagerPeer[];
-  /** The manager on this node, if there is one. */
-  readonly manager: Manager | undefined;
   /** Called when a new gossip is open, or the old one is closed. */
   readonly onGossip: () => void;
   /** Hosts that were in gossip with this one before, and are not now. */
   readonly formerPeers: () => readonly string[];
   readonly resources: NodeResources;
   readonly onResources: (update: ResourceUpdate) => void;
-  readonly onManagers: (managers: readonly ManagerPeer[]) => void;
   readonly onCopy: (evidence: string) => void;
   readonly onDataPathPort: (portHostOrder: number) => void;
   /**
@@ -108,11 +100,9 @@ export interface ActiveNodeStart {
    * that.
    */
   readonly onRole: (role: Role, credentials: NodeCredentials) => void;
-  readonly underlay: {
+  readonly underlay: ManagerAccess["underlay"] & {
     setDirectory(directory: UnderlayDirectory): void;
     report(): HostTunnels | undefined;
-    /** The `host:port` of a manager inside the tunnels, if this node should use it. */
-    pathTo(nodeId: string): { readonly address: string; readonly isAlive: boolean } | undefined;
   };
 }
 
@@ -139,7 +129,7 @@ export class ActiveNode implements AsyncDisposable {
   readonly down: DownNodes;
   readonly #options: ActiveNodeOptions;
   readonly #start: ActiveNodeStart;
-  readonly #remotes: Remotes;
+  readonly #managers: KnownManagers;
   readonly #scope: Scope;
   readonly #gossip: NodeGossip;
   readonly #renewal: Renewal;
@@ -148,14 +138,10 @@ export class ActiveNode implements AsyncDisposable {
   #registration: Registration = { kind: "pending" };
   #sessionPath: SessionPath | undefined;
   #keyTimes = "";
-  #reportedManagers: string;
-  #isConfirming = false;
   /** Says that the leader runs a release that does not mix with this one; otherwise empty. */
   #olderLeader = "";
   /** The manager of the session, unless that runs dockerd. */
   #weftManager: ManagerPeer | undefined;
-  /** The manager of the session, if that runs outside the tunnels. */
-  #outsideTo: ManagerPeer | undefined;
 
   constructor(options: ActiveNodeOptions, start: ActiveNodeStart, signal: AbortSignal) {
     this.#options = options;
@@ -164,9 +150,15 @@ export class ActiveNode implements AsyncDisposable {
     this.advertiseAddress = start.advertiseAddress;
     this.dataPathAddress = start.dataPathAddress;
     this.isDataPathOutside = start.isDataPathOutside;
-    this.#remotes = new Remotes(start.managers);
-    this.#reportedManagers = JSON.stringify(this.managers);
     this.#scope = new Scope({ ...options, parent: signal });
+    this.#managers = new KnownManagers({
+      ...options,
+      ...start,
+      credentials: () => this.credentials,
+      agent: () => this.agent,
+      gossip: () => this.#gossip,
+      scope: this.#scope,
+    });
     this.#unreachable = new UnreachableHosts(options.clock, (hosts) => options.networks().setUnreachable(hosts));
     this.down = new DownNodes(options.clock);
     this.#gossip = this.#openGossip();
@@ -204,10 +196,7 @@ export class ActiveNode implements AsyncDisposable {
       ...options,
       credentials: start.credentials,
       signOwn: objects && ((current, until) => signOwn(options, { nodeId: this.nodeId, objects, current }, until)),
-      connect: () => {
-        const peer = this.#remotes.pick(options.random);
-        return peer === undefined ? undefined : this.#connect(peer);
-      },
+      connect: () => this.#managers.connectAny(),
       onChange: (credentials) => {
         start.manager?.setCredentials(credentials);
         if (!this.#changeRole()) this.agent.reconnect();
@@ -216,13 +205,10 @@ export class ActiveNode implements AsyncDisposable {
     const services = [tunnelService(() => start.underlay.report()), ...(options.services ?? [])];
     this.agent = new Agent({
       ...options,
-      calls: new CallServer({ ...options, services, routeTo: (peer) => this.#routeTo(peer) }, this.signal),
+      calls: new CallServer({ ...options, services, routeTo: (peer) => this.#managers.routeTo(peer) }, this.signal),
       localNetworks: options.networks,
-      remotes: this.#remotes,
-      connect: (peer) => {
-        this.#outsideTo = start.underlay.pathTo(peer.nodeId) === undefined ? peer : undefined;
-        return this.#connect(peer);
-      },
+      remotes: this.#managers.remotes,
+      connect: (peer) => this.#managers.connectSession(peer),
       describe: () => {
         const subnets = { routedSubnets: options.routedSubnets(), gatewaySubnets: chosenGatewaySubnetsOf(options) };
         return describeNode({ ...options.facts, ...subnets }, this.#renewal.credentials, {
@@ -257,7 +243,8 @@ export class ActiveNode implements AsyncDisposable {
     this.#scope.keep("swarm-ingress", (until) => this.worker.runIngress(until));
     this.#scope.keep("swarm-gossip", (until) => this.#gossip.run(until));
     this.#scope.keep("swarm-renewal", (until) => this.#renewal.run(until));
-    if (start.manager === undefined) this.#scope.keep("swarm-moved-managers", (until) => this.#findManagers(until));
+    if (start.manager === undefined)
+      this.#scope.keep("swarm-moved-managers", (until) => this.#managers.findMoved(until));
     const context: NodeContext = {
       ...options,
       images,
@@ -293,7 +280,7 @@ export class ActiveNode implements AsyncDisposable {
   }
 
   get managers(): readonly ManagerPeer[] {
-    return this.#remotes.list();
+    return this.#managers.remotes.list();
   }
 
   get dataPathPort(): number {
@@ -314,11 +301,8 @@ export class ActiveNode implements AsyncDisposable {
     return this.#gossip.error || rejectionReason(this.agent.lastError) || this.#refusedPromotion || this.#olderLeader;
   }
 
-  /** Moves the session into a tunnel that has begun to work. */
   followTunnels(): void {
-    if (this.#outsideTo === undefined || this.#start.underlay.pathTo(this.#outsideTo.nodeId)?.isAlive !== true) return;
-    this.#outsideTo = undefined;
-    this.agent.reconnect();
+    this.#managers.followTunnels();
   }
 
   /** Leaves the gossip. The manager already knows. */
@@ -336,31 +320,16 @@ export class ActiveNode implements AsyncDisposable {
     await this.#gossip[Symbol.asyncDispose]();
   }
 
-  /** The address of a manager and the certificate to show there; undefined if no such manager is known. */
   routeTo(managerId: string): ManagerRoute | undefined {
-    const peer = this.#start.underlay.pathTo(managerId) ?? this.managers.find(({ nodeId }) => nodeId === managerId);
-    return peer && { address: peer.address, own: this.#renewal.credentials };
+    return this.#managers.find(managerId);
   }
 
   async #ensureLocalImage(id: string, signal: AbortSignal): Promise<void> {
     const { images, clock } = this.#options;
     if (images === undefined || (await hasImage(images, id))) return;
     const managers = () =>
-      this.managers.filter(({ nodeId }) => nodeId !== this.nodeId).map((peer) => this.#routeTo(peer));
+      this.managers.filter(({ nodeId }) => nodeId !== this.nodeId).map((peer) => this.#managers.routeTo(peer));
     await fetchImage(id, { images, managers, clock }, signal);
-  }
-
-  #connect(peer: ManagerPeer): ManagerConnection {
-    const { manager } = this.#start;
-    if (manager !== undefined && peer.nodeId === this.nodeId) return { transport: manager.transport, close: () => {} };
-    const { address, own } = this.#routeTo(peer);
-    return dialManager(address, trustOf(own));
-  }
-
-  #routeTo({ nodeId, address }: ManagerPeer): ManagerRoute {
-    const { manager, underlay } = this.#start;
-    const local = nodeId === this.nodeId ? manager?.localAddress : undefined;
-    return { address: local ?? underlay.pathTo(nodeId)?.address ?? address, own: this.#renewal.credentials };
   }
 
   /** Undefined on a manager, and until a manager has told this node how it sees it. */
@@ -409,10 +378,7 @@ export class ActiveNode implements AsyncDisposable {
     this.#session = { kind: "open", id: message.sessionId };
     if (previous.kind === "ended") this.#renewal.refresh();
     if (previous.kind === "ended" && this.#start.manager === undefined) void this.#readSessionPath(message, manager); // logs its own failure
-    this.#remotes.replace(message.managers);
-    this.#reportManagers();
-    if (this.#remotes.former !== undefined && !this.#isConfirming)
-      this.#scope.run("swarm-new-managers", (until) => this.#confirm(until));
+    this.#managers.replace(message.managers);
     // The session is new. After a suspension or a lost network others may call this node dead, so gossip synchronises
     // at once.
     if (message.sessionId !== previous.id) this.#gossip.rejoin();
@@ -470,48 +436,6 @@ export class ActiveNode implements AsyncDisposable {
   get #certified(): Role | undefined {
     const [leaf] = parseBundle(this.#renewal.credentials.chainPem);
     return leaf === undefined ? undefined : identityOf(leaf).role;
-  }
-
-  async #confirm(signal: AbortSignal): Promise<void> {
-    this.#isConfirming = true;
-    try {
-      await confirmNewManagers(
-        { remotes: this.#remotes, connect: (peer) => this.#connect(peer), clock: this.#options.clock },
-        signal,
-      );
-      this.#reportManagers();
-    } finally {
-      this.#isConfirming = false;
-    }
-  }
-
-  #findManagers(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#options;
-    return findMovedManagers(
-      {
-        remotes: this.#remotes,
-        members: () => this.gossip?.members().filter(({ address }) => address !== this.advertiseAddress) ?? [],
-        isAlone: () => this.agent.lastError !== undefined && rejectionReason(this.agent.lastError) === "",
-        untilUnregistered: (until) => this.agent.unregistered(until),
-        credentials: () => this.credentials,
-        onFound: (manager) => {
-          log.info("a manager's address has changed", { manager: manager.address });
-          this.#remotes.add(manager);
-          this.agent.reconnect();
-        },
-        clock,
-      },
-      signal,
-    );
-  }
-
-  #reportManagers(): void {
-    const now = JSON.stringify(this.managers);
-    if (now === this.#reportedManagers) return;
-    this.#reportedManagers = now;
-    this.#start.onManagers(this.managers);
-    this.agent.managersChanged();
-    this.#gossip.rejoin();
   }
 
   /** Keys are compared by Lamport time only, as in other engines. A ring of another size is refused (T10). */
