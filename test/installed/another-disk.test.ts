@@ -4,12 +4,12 @@ import { test } from "node:test";
 import { Engine } from "../directory-histories/engine.ts";
 import { BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { codeBlockWith } from "./manual.ts";
-import { currentPackage, install } from "./weft-package.ts";
+import { currentPackage, installWithDpkg } from "./weft-package.ts";
 
 test("the manual's steps move the data to another disk, and the old directory can be deleted", async () => {
   await using hosts = await BootedHosts.open("another-disk");
   const [host, file] = await Promise.all([hosts.boot("new", "trixie", enginePackages), currentPackage()]);
-  await install(host, file, "--no-install-recommends");
+  await installWithDpkg(host, file);
   const engine = new Engine(host);
   await engine.deploy();
   await engine.write("before");

@@ -2,6 +2,7 @@
 import { home } from "../../src/lib/base/installation.ts";
 import type { BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { command, succeeds } from "../support/lab.ts";
+import { fastCompression } from "./weft-package.ts";
 
 interface CloneOptions {
   readonly directory: string;
@@ -24,7 +25,7 @@ export async function prepareOfflineBuilds(host: BootedHost, directory: string, 
   await host.ok(`mv ${tool} ${tool}.real`);
   host.write(tool, recordedMirror);
   await host.ok(`chmod +x ${tool}`);
-  await host.download(`${directory}/weft package /var/cache/first-build ${options}`);
+  await host.download(`${fastCompression} ${directory}/weft package /var/cache/first-build ${options}`);
   host.write("/root/.npmrc", "offline=true\n");
 }
 

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Engine } from "../directory-histories/engine.ts";
-import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, dockerPackages, enginePackages } from "../support/booted-host.ts";
 import {
   currentPackage,
   formerRootCommit,
-  install,
+  installWithDpkg,
   listRemains,
   purgeWithData,
   releasedPackage,
@@ -18,15 +18,14 @@ const dataRoot = "docker info -f '{{.DockerRootDir}}'";
 const mountpoint = "docker volume inspect -f '{{.Mountpoint}}' data";
 const unchanged = "docker inspect -f '{{.State.Pid}}' $(docker ps -q); docker info -f '{{.ID}}'";
 
-const installRelease = async (host: BootedHost) =>
-  await install(host, await releasedPackage(formerRootCommit), "--no-install-recommends");
+const installRelease = async (host: BootedHost) => await installWithDpkg(host, await releasedPackage(formerRootCommit));
 
 /** Upgrades, and checks that nothing has stopped and that a backup of `path` has all rows. */
 async function upgrade(engine: Engine, path = "/var/lib/docker"): Promise<void> {
   const { host } = engine;
   await engine.write("before");
   const [running, facts] = [await host.ok(unchanged), await engine.read()];
-  await install(host, current, "--no-install-recommends");
+  await installWithDpkg(host, current);
   await engine.untilRunning();
   assert.equal(await host.ok(unchanged), running);
   assert.deepEqual(await engine.read(), facts);
@@ -93,11 +92,10 @@ test("a disk at /var/lib/weft stays there, until it is mounted at Docker's path"
 for (const place of ["in Docker's place", "beside Docker"]) {
   test(`after a move of the data root ${place}, both directories have the volumes that stayed behind`, async () => {
     await using hosts = await BootedHosts.open("root-moved");
-    const engine = new Engine(await hosts.boot("old", "trixie", packages));
-    const { host } = engine;
     const isBeside = place === "beside Docker";
+    const engine = new Engine(await hosts.boot("old", "trixie", isBeside ? dockerPackages : packages));
+    const { host } = engine;
     if (isBeside) {
-      await host.apt("install --no-install-recommends docker.io");
       await host.ok("systemctl disable --now docker docker.socket; ip link delete docker0; rm -r /var/lib/docker");
     }
     await installRelease(host);
@@ -128,9 +126,8 @@ for (const place of ["in Docker's place", "beside Docker"]) {
 
 test("a host that was taken over", async (t) => {
   await using hosts = await BootedHosts.open("root-taken");
-  const engine = new Engine(await hosts.boot("old", "trixie", packages));
+  const engine = new Engine(await hosts.boot("old", "trixie", dockerPackages));
   const { host } = engine;
-  await host.apt("install --no-install-recommends docker.io");
   await engine.deploy();
   // Docker makes the volume only when the task starts.
   await engine.untilRunning();

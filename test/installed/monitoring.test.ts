@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { home } from "../../src/lib/base/installation.ts";
 import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { withoutDebian11 } from "../support/debian.ts";
-import { currentPackage, importToolbox, install, releasedPackage } from "./weft-package.ts";
+import { currentPackage, importToolbox, install, installWithDpkg, releasedPackage } from "./weft-package.ts";
 
 /** The mounts are those of cAdvisor's manual, without /dev/disk, which these hosts lack. */
 const stack = `services:
@@ -38,7 +38,7 @@ test("cAdvisor and log collectors find the containers of an installed Weft", { s
   await importToolbox(host, "docker --context weft");
   await host.ok(`docker --context weft run -d --name old -l team=shop toolbox
     mkdir /root/empty; ${containerd} create --rootfs /root/empty not-ours true`);
-  await install(host, current, "--no-install-recommends");
+  await installWithDpkg(host, current);
   const idOf = (name: string) => host.ok(`docker inspect -f '{{.Id}}' ${name}`);
   const listed = `${containerd} ls -q | sort`;
   const expectRunning = async () =>

@@ -1,7 +1,7 @@
 // Removing Docker after a take-over does no harm, whichever package it came from.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, dockerPackages } from "../support/booted-host.ts";
 import { checkWorkload, startWorkload } from "./docker-workload.ts";
 import { currentPackage, install, listRemains, purgeWithData, releasedPackage } from "./weft-package.ts";
 
@@ -38,10 +38,9 @@ test("docker.io is purged from a Debian 12, where it also has the docker command
   assert.equal(await host.ok(listRemains), "");
 });
 
-test("docker.io is purged from a host that the last release has taken over", async () => {
+test("docker.io is purged from a host that release 0.1.0 has taken over", async () => {
   await using hosts = await BootedHosts.open("purge-old");
-  const [host, released] = await Promise.all([hosts.boot("old", "trixie"), releasedPackage()]);
-  await host.apt("install --no-install-recommends docker.io docker-cli");
+  const [host, released] = await Promise.all([hosts.boot("old", "trixie", dockerPackages), releasedPackage()]);
   await startWorkload(host);
   await install(host, released, "--no-install-recommends");
   await host.ok("weft take-over");

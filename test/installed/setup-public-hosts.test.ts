@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { BootedHosts } from "../support/booted-host.ts";
-import { bootLaptop, bootServer, installClient, listNodes } from "./ssh-hosts.ts";
+import { bootLaptop, bootServer, bootServerWithEngine, installClient, listNodes } from "./ssh-hosts.ts";
 
 test("weft setup on hosts with public addresses", async (t) => {
   await using group = await BootedHosts.open("public");
@@ -11,8 +11,8 @@ test("weft setup on hosts with public addresses", async (t) => {
   const packages = "sudo wireguard-go";
   const [a, b, c] = [
     await bootServer(group, { name: "a", suite: "bookworm", packages }),
-    await bootServer(group, { name: "b", suite: "bookworm", packages: `${packages} ufw` }),
-    await bootServer(group, { name: "c", suite: "trixie", packages: `${packages} firewalld` }),
+    await bootServerWithEngine(group, { name: "b", suite: "bookworm", packages: `${packages} ufw` }),
+    await bootServerWithEngine(group, { name: "c", suite: "trixie", packages: `${packages} firewalld` }),
   ];
   const hosts = { a, b, c };
   const laptop = await bootLaptop(group, [a, b, c]);

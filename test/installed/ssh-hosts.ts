@@ -3,12 +3,11 @@ import { appendFileSync, copyFileSync, readFileSync } from "node:fs";
 import { namespacePath } from "../../src/clients/lab/model.ts";
 import { startTestAuthority } from "../../src/features/http-routing/orders/testing.ts";
 import { shell } from "../../src/lib/base/foreign-text.ts";
-import { buildClient } from "../../tools/package/client/build.ts";
 import { loadBaseImages } from "../shop/checkout.ts";
 import { type BootedHost, type BootedHosts, enginePackages, type Suite } from "../support/booted-host.ts";
 import { command } from "../support/lab.ts";
 import { addUbuntuRepository } from "./stand-ins.ts";
-import { copyPackages, currentFolder, currentPackage, runWithNpm } from "./weft-package.ts";
+import { copyPackages, currentClient, currentFolder, currentPackage, runWithNpm } from "./weft-package.ts";
 
 /** Answers every query with NXDOMAIN. The doctor reports a host without a name server. */
 const nameServer = `const socket = require("dgram").createSocket("udp4", (query, from) => {
@@ -34,13 +33,19 @@ export async function bootServer(
   return host;
 }
 
-/** Like `bootServer`, with Weft's dependencies installed. It is for tests of something else than the first installation. */
+/** sshd, and what Weft's package depends on or recommends, as far as the suite has it. */
+export const serverPackages: Readonly<Record<Suite, string>> = {
+  bookworm: `${enginePackages} openssh-server tcpdump xz-utils`,
+  trixie: `${enginePackages} openssh-server crun tcpdump xz-utils docker-cli docker-compose`,
+};
+
+/** Like `bootServer`, with those packages installed. It is for tests of something else than the first installation. */
 export async function bootServerWithEngine(
   group: BootedHosts,
   { name, suite, packages = "" }: ServerOptions,
 ): Promise<BootedHost> {
-  const host = await group.boot(name, suite, enginePackages);
-  await host.apt(`install --no-install-recommends openssh-server ${packages}`);
+  const host = await group.boot(name, suite, serverPackages[suite]);
+  if (packages !== "") await host.apt(`install --no-install-recommends ${packages}`);
   await prefetchDependencies(host);
   return host;
 }
@@ -67,7 +72,7 @@ export async function bootLaptop(group: BootedHosts, servers: readonly BootedHos
   const laptop = await group.boot("laptop", "trixie", laptopPackages);
   copyFileSync(process.execPath, laptop.path("/usr/local/bin/node"));
   copyPackages(laptop, await currentFolder("deb"));
-  buildClient(laptop.path("/root/dist"));
+  laptop.copyIn(await currentClient(), "/root/dist");
   await introduceServers(laptop, servers);
   return laptop;
 }

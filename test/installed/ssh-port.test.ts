@@ -1,8 +1,9 @@
 // A service publishes the port of a real sshd, which systemd starts as a service or by its socket.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BootedHosts, enginePackages } from "../support/booted-host.ts";
-import { currentPackage, importToolbox, install } from "./weft-package.ts";
+import { BootedHosts } from "../support/booted-host.ts";
+import { serverPackages } from "./ssh-hosts.ts";
+import { currentPackage, importToolbox, installWithDpkg } from "./weft-package.ts";
 
 const docker = "docker --context weft";
 /** Not 22, which weftd takes for ssh's without reading its settings. */
@@ -16,9 +17,8 @@ ExecStart=sh -c 'until [ -e /run/ssh-may-start ]; do sleep 0.2; done; exec /usr/
 
 test("the only port of ssh is not taken while ssh is stopped, also after a reboot", async (t) => {
   await using hosts = await BootedHosts.open("ssh-port");
-  const host = await hosts.boot("one", "trixie", enginePackages);
-  await host.apt("install --no-install-recommends openssh-server");
-  await install(host, await currentPackage(), "--no-install-recommends");
+  const host = await hosts.boot("one", "trixie", serverPackages.trixie);
+  await installWithDpkg(host, await currentPackage());
   await importToolbox(host, docker);
   await host.ok(`${docker} swarm init --advertise-addr ${host.address}`);
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { addDisk } from "../directory-histories/disks.ts";
 import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { checkWorkload, startWorkload } from "./docker-workload.ts";
-import { currentPackage, install, listRemains, purgeWithData } from "./weft-package.ts";
+import { currentPackage, installWithDpkg, listRemains, purgeWithData } from "./weft-package.ts";
 
 const snapshots = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots";
 const packages = `${enginePackages} docker-cli restic`;
@@ -12,15 +12,15 @@ const listImages = "docker images -a --no-trunc --format '{{.Repository}}:{{.Tag
 
 test("a host with the containerd image store is taken over, given back, and taken over for good", async (t) => {
   await using hosts = await BootedHosts.open("containerd-store");
-  const [host, file] = await Promise.all([hosts.boot("docker", "trixie"), currentPackage()]);
+  const [host, file] = await Promise.all([hosts.boot("docker", "trixie", packages), currentPackage()]);
   host.write("/etc/docker/daemon.json", '{ "features": { "containerd-snapshotter": true } }');
-  await host.apt("install --no-install-recommends docker.io docker-cli");
+  await host.apt("install --no-install-recommends docker.io");
   await startWorkload(host);
   // The image of another namespace stands for a second user of this containerd.
   await host.ok("docker save toolbox | ctr -n other images import -");
   const id = await host.ok("docker image inspect -f '{{.Id}}' toolbox");
   const images = await host.ok(listImages);
-  await install(host, file, "--no-install-recommends");
+  await installWithDpkg(host, file);
 
   await t.test("Weft serves what Docker served, also after the take-over was killed", async () => {
     assert.match(await host.ok("weft take-over --dry-run"), /data: Docker's layers move out of \/var\/lib\/containerd/);
@@ -69,7 +69,7 @@ test("with the containerd image store on another disk, --finish copies the layer
   await host.ok("systemctl restart containerd");
   await host.apt("install --no-install-recommends docker.io");
   await startWorkload(host);
-  await install(host, file, "--no-install-recommends");
+  await installWithDpkg(host, file);
   await host.ok("weft take-over; docker run -d --name younger --restart always toolbox");
   await checkWorkload(host, "Weft");
   await host.ok("docker exec web sh -c 'echo newer >/newer; rm /bin/ls'");

@@ -1,5 +1,5 @@
-// Follows docs/tutorial-shop.md from a laptop to three bare servers. They have no internet, so Pebble stands in for
-// Let's Encrypt, rclone for S3, and images made of Debian's packages for Docker Hub's.
+// Follows docs/tutorial-shop.md from a laptop to three servers. They have no internet, so Pebble stands in for
+// Let's Encrypt, rclone for S3, and images made of Debian's packages for Docker Hub's. `setup-readme` has bare servers.
 import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import { BootedHosts } from "../support/booted-host.ts";
 import { followTutorial, readTutorial } from "../support/tutorial.ts";
 import { checkBans } from "./bans.ts";
 import { codeBlocksOf } from "./manual.ts";
-import { bootLaptop, bootServer, gatewayAddress, installClient, loadShopImages, startAuthority } from "./ssh-hosts.ts";
+import { bootLaptop, bootServerWithEngine, gatewayAddress, installClient, loadShopImages, startAuthority } from "./ssh-hosts.ts";
 
 const page = "docs/tutorial-shop.md";
 
@@ -24,9 +24,9 @@ test("the tutorial quotes the shop's Compose file", () => {
 
 test("a new user follows the tutorial of the shop", { skip: withoutS3 }, async (t) => {
   await using group = await BootedHosts.open("tutorial");
-  const a = await bootServer(group, { name: "a", suite: "bookworm" });
-  const b = await bootServer(group, { name: "b", suite: "trixie" });
-  const c = await bootServer(group, { name: "c", suite: "bookworm" });
+  const a = await bootServerWithEngine(group, { name: "a", suite: "bookworm" });
+  const b = await bootServerWithEngine(group, { name: "b", suite: "trixie" });
+  const c = await bootServerWithEngine(group, { name: "c", suite: "bookworm" });
   const laptop = await bootLaptop(group, [a, b, c]);
   await laptop.apt("install --no-install-recommends openssl iproute2");
   await using stack = new AsyncDisposableStack();

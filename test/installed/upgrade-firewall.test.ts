@@ -11,6 +11,7 @@ import {
   formerRootCommit,
   importToolbox,
   install,
+  installWithDpkg,
   releasedPackage,
 } from "./weft-package.ts";
 
@@ -34,12 +35,12 @@ test("the firewall decides on an upgraded host", async (t) => {
   const [first, bypassing] = [await releasedPackage(formerRootCommit), await releasedPackage("3c597170b")];
   const current = await currentPackage();
   const host = await group.boot("host", "trixie", enginePackages);
-  await install(host, first, "--no-install-recommends");
+  await installWithDpkg(host, first);
   await importToolbox(host);
   await host.ok(`docker run -d --name web --restart always -p 8080:80 ${server}
     docker swarm init --advertise-addr ${host.address}
     docker service create -d --no-resolve-image --name site -p 8081:80 ${server}`);
-  await install(host, bypassing, "--no-install-recommends");
+  await installWithDpkg(host, bypassing);
   host.write("/etc/nftables.conf", rules);
   await host.ok(`${connectClient}; systemctl enable --now nftables`);
   for (const port of [8080, 8081]) await host.until(call(port), "open");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BootedHosts, enginePackages } from "../support/booted-host.ts";
-import { currentPackage, importToolbox, install, releasedPackage } from "./weft-package.ts";
+import { currentPackage, importToolbox, install, installWithDpkg, releasedPackage } from "./weft-package.ts";
 
 const old = "docker --context weft";
 
@@ -12,7 +12,7 @@ test("an upgrade lists the routes that stop, with the command that brings them b
   const host = await hosts.boot("one", "trixie", enginePackages);
   await host.apt("install --no-install-recommends haproxy curl");
   await host.ok("systemctl disable --now haproxy");
-  await install(host, released, "--no-install-recommends");
+  await installWithDpkg(host, released);
   await importToolbox(host, old);
   await host.ok(`${old} swarm init --advertise-addr ${host.address}; weft http enable --traefik-labels`);
   await host.ok(`${old} network create -d overlay web`);
@@ -43,7 +43,7 @@ test("an upgrade replaces a proxy of release 0.2.0 by one that needs no Perl", a
   const host = await hosts.boot("one", "trixie", enginePackages);
   await host.apt("install --no-install-recommends haproxy curl");
   await host.ok("systemctl disable --now haproxy");
-  await install(host, released, "--no-install-recommends");
+  await installWithDpkg(host, released);
   await importToolbox(host);
   await host.ok(`docker swarm init --advertise-addr ${host.address}; weft http enable`);
   await host.ok("docker network create -d overlay web");
@@ -62,7 +62,7 @@ test("an upgrade replaces a proxy of release 0.2.0 by one that needs no Perl", a
   const before = await proxy();
 
   await host.ok("docker node update --availability pause one");
-  await install(host, current, "--no-install-recommends");
+  await installWithDpkg(host, current);
   await host.until("weft doctor || true", /WEFT646/);
   assert.equal(await proxy(), before);
   const [advice] = /docker node update .*/.exec(await host.ok("weft doctor || true")) ?? assert.fail("no advice");
@@ -87,7 +87,7 @@ test("an upgrade lists the routes that Traefik's settings would open or close, a
   const host = await hosts.boot("one", "trixie", enginePackages);
   await host.apt("install --no-install-recommends haproxy curl");
   await host.ok("systemctl disable --now haproxy");
-  await install(host, released, "--no-install-recommends");
+  await installWithDpkg(host, released);
   await importToolbox(host);
   await host.ok(`docker swarm init --advertise-addr ${host.address}; weft http enable --traefik-labels`);
   await host.ok(`docker network create -d overlay web; docker network create -d overlay data`);
@@ -107,7 +107,7 @@ test("an upgrade lists the routes that Traefik's settings would open or close, a
   const both = `${status("inner")}; ${status("public")}`;
   await host.until(both, "200503");
 
-  await install(host, current, "--no-install-recommends");
+  await installWithDpkg(host, current);
   assert.match(await host.ok("weft http status || true"), /public\.example.*select one with traefik\.swarm\.network/);
   await host.until(both, "200503");
   await host.ok("weft http enable --traefik-labels");

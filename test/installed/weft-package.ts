@@ -30,7 +30,8 @@ export const previousCommit = "3c597170b";
 export const upgradeOptions = packageVersion() === previousRelease ? "--yes --reinstall" : "--yes";
 /** Release 0.8.0, the last one whose data root was /var/lib/weft. */
 export const formerRootCommit = "65f3210c";
-const fastCompression = "DPKG_DEB_COMPRESSOR_LEVEL=1";
+/** `installed/packages` and the README's steps build with the compression of releases. */
+export const fastCompression = "DPKG_DEB_COMPRESSOR_LEVEL=1";
 
 /** Runs a command that may use npm, whose own Node does not know the host's certificate authorities. */
 export function runWithNpm(...words: readonly string[]): Promise<string> {
@@ -43,17 +44,26 @@ const packageOptions = {
   deb: ["--only", architecture, "--format", "deb"],
   all: ["--only", architecture],
   "both-debs": ["--format", "deb"],
+  client: ["--only", "client"],
 } as const;
 
-/** The folder with this checkout's deb, with all formats, or with each processor's deb, and with the install script. */
-export async function currentFolder(formats: keyof typeof packageOptions): Promise<string> {
+/** A test file keeps to the sources that it has begun with. */
+let sourcesHash: Promise<string> | undefined;
+
+async function hashSources(): Promise<string> {
   const sources = ["src", "tools/package", "tools/bundle.ts", "package.json", "package-lock.json"];
   const listed = await runWithNpm("git", "-C", home, "ls-files", "-co", "--exclude-standard", ...sources);
   const hash = createHash("sha256").update(installedVersion());
   for (const path of listed.split("\n").map((name) => join(home, name))) {
     if (existsSync(path) && !path.endsWith(".test.ts")) hash.update(path).update(readFileSync(path));
   }
-  const prefix = `${home}/.weft/package-${hash.digest("hex").slice(0, 12)}`;
+  return hash.digest("hex").slice(0, 12);
+}
+
+/** The folder with this checkout's deb, all formats, each processor's deb or the client, and with the install script. */
+export async function currentFolder(formats: keyof typeof packageOptions): Promise<string> {
+  sourcesHash ??= hashSources();
+  const prefix = `${home}/.weft/package-${await sourcesHash}`;
   if (formats === "deb" && existsSync(`${prefix}-all`)) return `${prefix}-all`;
   return await buildOnce(`${prefix}-${formats}`, async (output) => {
     const outdated = globSync(`${home}/.weft/package-*`).filter((path) => !path.startsWith(prefix));
@@ -67,6 +77,11 @@ export async function currentPackage(): Promise<string> {
   return debIn(await currentFolder("deb"));
 }
 
+/** The npm package with this checkout's client. */
+export async function currentClient(): Promise<string> {
+  return clientIn(await currentFolder("client"));
+}
+
 /** The deb of an earlier release, built from this repository's history. */
 export async function releasedPackage(commit: (typeof releases)[number] = releases[0]): Promise<string> {
   return debIn(await buildRelease(commit, `release-${commit}`, onlyThisDeb(commit)));
@@ -74,8 +89,7 @@ export async function releasedPackage(commit: (typeof releases)[number] = releas
 
 /** The npm package with the client of an earlier release. */
 export async function releasedClient(commit: (typeof releases)[number]): Promise<string> {
-  const folder = await buildRelease(commit, `client-${commit}`, ["--only", "client"]);
-  return globSync(`${folder}/weft-client-*.tgz`)[0] ?? "";
+  return clientIn(await buildRelease(commit, `client-${commit}`, packageOptions.client));
 }
 
 function buildRelease(commit: string, name: string, options: readonly string[]): Promise<string> {
@@ -109,6 +123,10 @@ function debIn(folder: string): string {
   return globSync(`${folder}/weft_*_${architecture}.deb`)[0] ?? "";
 }
 
+function clientIn(folder: string): string {
+  return globSync(`${folder}/weft-client-*.tgz`)[0] ?? "";
+}
+
 /** Copies a folder of packages to /root/dist on a host, as docs/install.md says. */
 export function copyPackages(host: BootedHost, folder: string): void {
   cpSync(folder, host.path("/root/dist"), { recursive: true });
@@ -117,6 +135,11 @@ export function copyPackages(host: BootedHost, folder: string): void {
 /** Installs a deb with apt. It replaces one of the same version. Returns apt's output. */
 export function install(host: BootedHost, file: string, options = ""): Promise<string> {
   return host.apt(`install --reinstall ${options} ${host.copyIn(file)}`);
+}
+
+/** Installs a deb on a host with `enginePackages`. apt would first read its lists for seconds. Returns dpkg's output. */
+export function installWithDpkg(host: BootedHost, file: string): Promise<string> {
+  return host.ok(`dpkg --install ${host.copyIn(file)} 2>&1`);
 }
 
 /** Runs the commands that the removal of a package has printed, which delete the data. */

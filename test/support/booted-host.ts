@@ -14,6 +14,8 @@ export type Suite = "bookworm" | "trixie";
 
 /** The packages that Weft depends on. A test of something else than the first installation gives them to `boot`. */
 export const enginePackages = "containerd runc nftables netbase iproute2 procps tini rsync libatomic1";
+/** With these, a Debian 13 runs Docker from its first boot. */
+export const dockerPackages = `${enginePackages} docker-cli restic docker.io`;
 
 const cache = `${home}/.weft/tools/booted`;
 const aptArchives = "var/cache/apt/archives";
