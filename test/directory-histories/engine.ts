@@ -13,6 +13,8 @@ export class Engine {
   readonly isWeft: boolean;
   /** The path that the operator's backups read. */
   backedUp = "/var/lib/docker";
+  /** The paths at which a removal must fail, while the data is not in one plain directory. */
+  protectedPaths: readonly string[] = ["/var/lib/docker"];
 
   constructor(host: BootedHost, { isWeft } = { isWeft: true }) {
     this.host = host;

@@ -112,15 +112,20 @@ function addVolume(name: string): Step {
 }
 
 /** Docker loses its data by this, so only Weft's host does it. */
-export function removeAsGuideSays(paths: readonly string[]): Step {
-  return {
-    name: `rm -rf ${paths.join(" ")}`,
-    async run({ host, isWeft }) {
-      if (!isWeft) return;
-      for (const path of paths) assert.match((await host.run(`rm -rf ${path}`)).stderr, /Read-only file system/);
-    },
-  };
-}
+export const removeAsGuideSays: Step = {
+  name: "rm -rf the data root",
+  async run({ host, isWeft, protectedPaths }) {
+    if (!isWeft) return;
+    for (const path of protectedPaths) assert.match((await host.run(`rm -rf ${path}`)).stderr, /Read-only file system/);
+  },
+};
+
+export const finishTakeOver: Step = {
+  name: "finish the take-over",
+  async run({ host, isWeft }) {
+    if (isWeft) await host.ok("weft take-over --finish; rm -r /var/lib/weft-docker");
+  },
+};
 
 /** Docker's recipe for another disk, after which the host has a plain directory and no other disks. */
 export const gatherOnOneDisk: Step = {
@@ -182,7 +187,7 @@ const startWithDanglingLink: Step = {
   name: "start with a link to a missing disk, and then with the disk",
   async run({ host }) {
     await host.ok(`${stopInPlainDirectory}; mv ${root} /srv/away; ${layouts["a link"]}`);
-    assert.notEqual((await host.run("systemctl start docker")).code, 0);
+    assert.match((await host.run("systemctl start docker")).stderr, /[Jj]ob for (docker|weftd)\.service failed/);
     await host.ok(`${stop}; test ! -e /srv/disk; mv /srv/away /srv/disk; ${start}`);
   },
 };

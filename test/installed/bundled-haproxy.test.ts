@@ -1,19 +1,19 @@
 // Large bodies through a route with sign-in, on a Debian 12 without the package haproxy. That package stalls on some.
-// PUSHES sets the number of pushes and uploads.
+// The cases of this search are pushes and uploads.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { BootedHosts, enginePackages } from "../support/booted-host.ts";
-import { currentPackage, install } from "./weft-package.ts";
+import { currentPackage, install, installWithDpkg } from "./weft-package.ts";
 
-const count = Number(process.env["PUSHES"] ?? 10);
+const count = searchOf({ sample: 10, round: 100 }).count;
 const origin = "https://git.example";
 
 test("the packages' HAProxy passes pushes and uploads", async (t) => {
   await using hosts = await BootedHosts.open("haproxy");
   const current = await currentPackage();
   const host = await hosts.boot("one", "bookworm", enginePackages);
-  await host.apt("install --no-install-recommends git curl");
-  await install(host, current, "--no-install-recommends");
+  await install(host, current, "--no-install-recommends git curl");
   await host.ok("test ! -e /usr/sbin/haproxy");
   await host.ok(`docker swarm init --advertise-addr ${host.address}; echo ${host.address} git.example >>/etc/hosts`);
   assert.match(await host.ok("weft http enable --default-certificate self-signed"), /of every node serves/);
@@ -59,7 +59,7 @@ test("the packages' HAProxy passes pushes and uploads", async (t) => {
   await t.test("an upgrade starts its HAProxy in the running proxy", async () => {
     const proxy = () => host.ok("docker ps -q --filter name=weft-http");
     const before = await proxy();
-    await install(host, current, "--no-install-recommends");
+    await installWithDpkg(host, current);
     await host.until(
       "for pid in $(pgrep -x haproxy); do [ /proc/$pid/exe -ef /usr/lib/weft/haproxy/lib/haproxy ] && echo new || echo old; done",
       "new",

@@ -1,202 +1,215 @@
 // Does to /var/lib/docker what people do, on a host with Docker's package and on one with Weft. After each step Weft has
-// all that Docker has. `HISTORIES` and `SEED` choose more and other histories.
+// all that Docker has. The cases of this search are the steps of a host.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { seededRandom, shuffled } from "../../src/lib/base/random.ts";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { addDisk } from "../directory-histories/disks.ts";
 import { Engine } from "../directory-histories/engine.ts";
 import {
+  finishTakeOver,
   gatherOnOneDisk,
   generateBackups,
   generateSteps,
   removeAsGuideSays,
   type Step,
 } from "../directory-histories/steps.ts";
-import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
-import { currentPackage, formerRootCommit, install, releasedPackage } from "./weft-package.ts";
+import { type BootedHost, BootedHosts, dockerPackages, enginePackages } from "../support/booted-host.ts";
+import { currentPackage, formerRootCommit, installWithDpkg, releasedPackage } from "./weft-package.ts";
 
 const current = await currentPackage();
 const packages = `${enginePackages} docker-cli restic`;
-const histories = Number(process.env["HISTORIES"] ?? 6);
-const seed = Number(process.env["SEED"] ?? 1);
-const stepsInHistory = 3;
+// In the sample, the three kinds of hosts together take each kind of step.
+const { seed, count } = searchOf({ sample: 7, round: 18 });
+const random = seededRandom(seed);
 
-const installWeft = (host: BootedHost, file: string) => install(host, file, "--no-install-recommends");
 const installDocker = (host: BootedHost) => host.apt("install --no-install-recommends docker.io");
 
-/** The engines of both hosts, which have had the same steps. */
-class Pair {
-  readonly docker: Engine;
-  readonly weft: Engine;
-  #rows = 0;
-  #isWhole = true;
+async function deploy(engine: Engine): Promise<void> {
+  await engine.deploy();
+  await engine.write("first");
+}
 
-  constructor(docker: BootedHost, weft: BootedHost) {
-    this.docker = new Engine(docker, { isWeft: false });
-    this.weft = new Engine(weft);
-  }
+async function addLaterData(engine: Engine): Promise<void> {
+  await engine.host.ok("docker run --rm -v since:/new toolbox sh -c 'echo since >/new/rows'");
+  await engine.write("since");
+}
 
-  async #both<T>(act: (engine: Engine) => Promise<T>): Promise<readonly [T, T]> {
-    const named = (engine: Engine, name: string) =>
-      act(engine).catch((cause: unknown) => assert.fail(new Error(`on the host with ${name}: ${cause}`, { cause })));
-    return await Promise.all([named(this.docker, "Docker"), named(this.weft, "Weft")]);
-  }
+/** @returns the facts that the engine and the step's backups have afterwards. */
+async function take(engine: Engine, step: Step, row: string): Promise<readonly string[]> {
+  const copied: string[] = [];
+  await step.run(engine, copied);
+  await engine.write(row);
+  await engine.checkOnePlace(row);
+  return [...copied, ...(await engine.read())];
+}
 
-  async deploy(): Promise<void> {
-    await this.#both(async (engine) => {
-      await engine.deploy();
-      await engine.write("first");
+/** Steps, each with the row that is written after it and with the facts that Docker has then. */
+type History = readonly { readonly step: Step; readonly row: string; readonly facts: readonly string[] }[];
+
+async function askDocker(prepare: (engine: Engine) => Promise<void>, steps: readonly Step[]): Promise<History> {
+  await using hosts = await BootedHosts.open("directories-docker");
+  const engine = new Engine(await hosts.boot("docker", "trixie", dockerPackages), { isWeft: false });
+  await prepare(engine);
+
+  const history: History[number][] = [];
+  for (const [at, step] of steps.entries()) {
+    const row = `row-${at + 1}`;
+    const facts = await take(engine, step, row).catch((cause: unknown) => {
+      throw new Error(`"${step.name}" fails with Docker: ${cause}`, { cause });
     });
+    history.push({ step, row, facts });
   }
+  return history;
+}
 
-  async write(row: string): Promise<void> {
-    await this.#both((engine) => engine.write(row));
-  }
-
-  async addVolume(name: string): Promise<void> {
-    await this.#both(({ host }) => host.ok(`docker run --rm -v ${name}:/new toolbox sh -c 'echo ${name} >/new/rows'`));
-  }
-
-  async play(t: TestContext, steps: readonly Step[]): Promise<void> {
-    await t.test(steps.map(({ name }) => name).join("; "), async () => {
-      for (const step of steps) await this.#take(step);
+async function repeatWithWeft(t: TestContext, engine: Engine, history: History): Promise<void> {
+  for (const { step, row, facts } of history) {
+    let hasPassed = false;
+    await t.test(step.name, async () => {
+      const ofWeft = await take(engine, step, row);
+      const missing = facts.filter((fact) => !ofWeft.includes(fact));
+      assert.deepEqual(missing, [], "only Docker has these");
+      hasPassed = true;
     });
-    // Later histories would begin on hosts that differ.
-    assert.ok(this.#isWhole, "a history has failed");
-  }
-
-  async #take(step: Step): Promise<void> {
-    const row = `row-${++this.#rows}`;
-    this.#isWhole = false;
-    const [ofDocker, ofWeft] = await this.#both(async (engine) => {
-      const copied: string[] = [];
-      await step.run(engine, copied);
-      await engine.write(row);
-      await engine.checkOnePlace(row);
-      return [...copied, ...(await engine.read())];
-    });
-    const missing = ofDocker.filter((fact) => !ofWeft.includes(fact));
-    assert.deepEqual(missing, [], `after "${step.name}" only Docker has these`);
-    this.#isWhole = true;
+    assert.ok(hasPassed, "the later steps would begin on a host that differs from Docker's");
   }
 }
 
-type Beginning = (pair: Pair, t: TestContext) => Promise<void>;
-
-const beginnings: Readonly<Record<string, Beginning>> = {
-  async new(pair) {
-    await installWeft(pair.weft.host, current);
-    await pair.deploy();
-  },
-  async upgraded(pair) {
-    await installWeft(pair.weft.host, await releasedPackage(formerRootCommit));
-    await pair.deploy();
-    await installWeft(pair.weft.host, current);
-  },
-  async migrated(pair, t) {
-    const { host } = pair.weft;
-    await installDocker(host);
-    await pair.deploy();
-    await installWeft(host, current);
-    await host.ok("weft take-over");
-    const random = seededRandom(seed);
-    const reading = generateSteps(random).filter(({ isReading }) => isReading);
-    await pair.play(t, shuffled([...reading, removeAsGuideSays(["/var/lib/docker"])], random));
-    await host.ok("weft take-over --finish; rm -r /var/lib/weft-docker");
-  },
-};
-
-/** Hosts with several disks. Each returns the paths at which a removal must fail. */
-const layouts: Readonly<Record<string, (pair: Pair) => Promise<readonly string[]>>> = {
-  async "a disk at /var/lib/docker, migrated by 0.8.0"(pair) {
-    const { host } = pair.weft;
+/** Hosts with several disks. */
+const layouts: Readonly<Record<string, (engine: Engine) => Promise<void>>> = {
+  async "a disk at /var/lib/docker, migrated by 0.8.0"(engine) {
+    const { host } = engine;
     await addDisk(host, "docker", "/var/lib/docker");
     await installDocker(host);
-    await pair.deploy();
-    await installWeft(host, await releasedPackage(formerRootCommit));
+    await deploy(engine);
+    await installWithDpkg(host, await releasedPackage(formerRootCommit));
     await host.ok("weft take-over");
-    await pair.addVolume("since");
-    await installWeft(host, current);
-    return ["/var/lib/docker"];
+    await addLaterData(engine);
+    await installWithDpkg(host, current);
   },
-  async "a disk for Docker's volumes"(pair) {
-    const { host } = pair.weft;
+  async "a disk for Docker's volumes"(engine) {
+    const { host } = engine;
     await addDisk(host, "volumes", "/var/lib/docker/volumes");
     await installDocker(host);
-    await pair.deploy();
-    await installWeft(host, current);
+    await deploy(engine);
+    await installWithDpkg(host, current);
     await host.ok("weft take-over");
-    await pair.addVolume("since");
+    await addLaterData(engine);
     await host.ok("test -f /srv/disks/volumes/since/_data/rows");
-    return ["/var/lib/docker"];
   },
-  async "a disk for the volumes of 0.8.0"(pair) {
-    const { host } = pair.weft;
+  async "a disk for the volumes of 0.8.0"(engine) {
+    const { host } = engine;
     await addDisk(host, "volumes", "/var/lib/weft/volumes");
-    await installWeft(host, await releasedPackage(formerRootCommit));
-    await pair.deploy();
-    await installWeft(host, current);
-    return ["/var/lib/docker"];
+    await installWithDpkg(host, await releasedPackage(formerRootCommit));
+    await deploy(engine);
+    await installWithDpkg(host, current);
+    await addLaterData(engine);
   },
-  async "a disk at /var/lib/weft, and another for Docker's data-root"(pair) {
-    const { host } = pair.weft;
+  async "a disk at /var/lib/weft, and another for Docker's data-root"(engine) {
+    const { host } = engine;
     await addDisk(host, "weft", "/var/lib/weft");
     await addDisk(host, "docker", "/srv/docker");
     host.write("/etc/docker/daemon.json", '{ "data-root": "/srv/docker" }');
     await installDocker(host);
-    await pair.deploy();
-    await installWeft(host, current);
+    await deploy(engine);
+    await installWithDpkg(host, current);
     await host.ok("weft take-over");
-    pair.weft.backedUp = "/srv/docker";
-    return ["/var/lib/docker", "/srv/docker"];
+    await addLaterData(engine);
+    engine.backedUp = "/srv/docker";
+    engine.protectedPaths = ["/var/lib/docker", "/srv/docker"];
   },
-  async "a volume that 0.8.0 left on another disk"(pair) {
-    const { host } = pair.weft;
-    await installWeft(host, await releasedPackage(formerRootCommit));
-    await pair.deploy();
+  async "a volume that 0.8.0 left on another disk"(engine) {
+    const { host } = engine;
+    await installWithDpkg(host, await releasedPackage(formerRootCommit));
+    await deploy(engine);
     await addDisk(host, "moved", "/srv/moved");
     await host.ok(`weft down --all; cp -a /var/lib/weft/. /srv/moved
       echo '{ "data-root": "/srv/moved" }' >/etc/docker/daemon.json; weft up`);
-    await pair.write("since");
-    await installWeft(host, current);
-    pair.weft.backedUp = "/srv/moved";
-    return ["/var/lib/weft"];
+    await addLaterData(engine);
+    await installWithDpkg(host, current);
+    engine.backedUp = "/srv/moved";
+    engine.protectedPaths = ["/var/lib/weft"];
   },
 };
 
-async function bootPair(hosts: BootedHosts): Promise<Pair> {
-  const pair = new Pair(await hosts.boot("docker", "trixie", packages), await hosts.boot("weft", "trixie", packages));
-  await installDocker(pair.docker.host);
-  return pair;
+const stepsOfLayouts = [...shuffled([...generateBackups(random), removeAsGuideSays], random), gatherOnOneDisk];
+
+test("histories of hosts with several disks", async (t) => {
+  const history = await askDocker(async (engine) => {
+    await deploy(engine);
+    await addLaterData(engine);
+  }, stepsOfLayouts);
+
+  for (const [name, prepare] of Object.entries(layouts)) {
+    await t.test(name, async (t) => {
+      await using hosts = await BootedHosts.open("directories-disks");
+      const engine = new Engine(await hosts.boot("weft", "trixie", packages));
+      await prepare(engine);
+      await repeatWithWeft(t, engine, history);
+
+      await engine.host.ok("! test -e /var/lib/docker/taken-over || weft take-over --finish");
+      await engine.host.ok("rm -rf /var/lib/docker/taken-over; docker save toolbox | docker load");
+      await engine.write("last");
+    });
+  }
+});
+
+interface Beginning {
+  readonly packages: string;
+  prepare(engine: Engine): Promise<void>;
+  readonly firstSteps?: readonly Step[];
 }
 
-for (const [at, [name, prepare]] of Object.entries(layouts).entries()) {
-  test(`histories of a host with ${name}`, async (t) => {
-    await using hosts = await BootedHosts.open("directories-disks");
-    const pair = await bootPair(hosts);
-    const protectedPaths = await prepare(pair);
-    const random = seededRandom(seed * 100 + at);
-    await pair.play(t, shuffled([...generateBackups(random), removeAsGuideSays(protectedPaths)], random));
-    await pair.play(t, [gatherOnOneDisk]);
-
-    const { host } = pair.weft;
-    await host.ok("! test -e /var/lib/docker/taken-over || weft take-over --finish");
-    await host.ok("rm -rf /var/lib/docker/taken-over; docker save toolbox | docker load");
-    await pair.write("last");
-  });
+/** While the way back to Docker is open, its directory must stay where it is. */
+function generateStepsBeforeFinish(): readonly Step[] {
+  const reading = shuffled(generateSteps(random), random).filter(({ isReading }) => isReading);
+  return shuffled([...reading.slice(0, Math.floor(count / 2)), removeAsGuideSays], random);
 }
 
-for (const [at, [name, begin]] of Object.entries(beginnings).entries()) {
-  test(`histories of a host that is ${name}`, async (t) => {
+const beginnings: Readonly<Record<string, Beginning>> = {
+  new: {
+    packages,
+    async prepare(engine) {
+      await installWithDpkg(engine.host, current);
+      await deploy(engine);
+    },
+  },
+  upgraded: {
+    packages,
+    async prepare(engine) {
+      await installWithDpkg(engine.host, await releasedPackage(formerRootCommit));
+      await deploy(engine);
+      await installWithDpkg(engine.host, current);
+    },
+  },
+  migrated: {
+    packages: dockerPackages,
+    async prepare(engine) {
+      await deploy(engine);
+      await installWithDpkg(engine.host, current);
+      await engine.host.ok("weft take-over");
+    },
+    firstSteps: [...generateStepsBeforeFinish(), finishTakeOver],
+  },
+};
+
+const remaining: Step[] = [];
+
+/** No kind of step comes again before all others have come. */
+function dealSteps(): readonly Step[] {
+  while (remaining.length < count) remaining.push(...shuffled(generateSteps(random), random));
+  return remaining.splice(0, count);
+}
+
+for (const [name, { packages, prepare, firstSteps = [] }] of Object.entries(beginnings)) {
+  const steps = [...firstSteps, ...dealSteps()];
+
+  test(`the history of a host that is ${name}`, async (t) => {
+    const history = await askDocker(deploy, steps);
     await using hosts = await BootedHosts.open(`directories-${name}`);
-    const pair = await bootPair(hosts);
-    await begin(pair, t);
-
-    const random = seededRandom(seed * 10 + at);
-    const steps: Step[] = [];
-    for (let count = 0; count < histories; count++) {
-      if (steps.length < stepsInHistory) steps.push(...shuffled(generateSteps(random), random));
-      await pair.play(t, steps.splice(0, stepsInHistory));
-    }
+    const engine = new Engine(await hosts.boot("weft", "trixie", packages));
+    await prepare(engine);
+    await repeatWithWeft(t, engine, history);
   });
 }

@@ -1,24 +1,36 @@
 // An upgrade stops the old weftd by a signal, and a race there shows only in some of the tries. So the package's script
-// stops the last release twenty times: a drop-in makes the successor the old program again, until the last round.
-// The script is the same for all releases, so it stops each older one twice: with a client, and without.
+// stops the previous release many times: a drop-in makes the successor the old program again, until the last round.
+// The cases of this search are those rounds. For every ten, it also stops an older release: with a client, and without.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seededRandom, shuffled } from "../../src/lib/base/random.ts";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { BootedHosts, enginePackages } from "../support/booted-host.ts";
-import { currentPackage, importToolbox, install, releasedPackage, releases } from "./weft-package.ts";
+import {
+  currentPackage,
+  importToolbox,
+  installWithDpkg,
+  previousCommit,
+  releasedPackage,
+  releases,
+} from "./weft-package.ts";
 
 const docker = "docker --context weft";
 const dropIn = "/etc/systemd/system/weftd.service.d/old.conf";
 const containers = `${docker} inspect -f '{{.State.Pid}} {{.State.StartedAt}}' plain once; ${docker} exec once ls /data`;
 const mainPid = "$(systemctl show -P MainPID weftd)";
 
-for (const release of releases) {
-  const rounds = release === releases.at(-1) ? 20 : 2;
+const { seed, count } = searchOf({ sample: 6, round: 20 });
+const older = shuffled(releases, seededRandom(seed)).filter((release) => release !== previousCommit);
+
+for (const release of [previousCommit, ...older.slice(0, Math.floor(count / 10))] as const) {
+  const rounds = release === previousCommit ? Math.max(count, 2) : 2;
 
   test(`${rounds} upgrades from ${release} stop no container`, async () => {
     await using hosts = await BootedHosts.open(`upgrade-${release}`);
     const [released, current] = [await releasedPackage(release), await currentPackage()];
     const host = await hosts.boot("one", "trixie", enginePackages);
-    await install(host, released, "--no-install-recommends");
+    await installWithDpkg(host, released);
     await importToolbox(host, docker);
     await host.ok(`${docker} run -d --name plain toolbox; ${docker} run -d --rm --name once -v /data toolbox
       ${docker} exec once touch /data/rows; cp -al /usr/lib/weft /opt/old`);
@@ -29,11 +41,11 @@ for (const release of releases) {
     await host.ok(`systemd-run --unit client sh -c 'while :; do ${docker} events; done'`);
 
     for (let round = 1; round <= rounds; round++) {
-      if (round === rounds / 2 + 1) await host.ok("systemctl stop client");
+      if (round === Math.floor(rounds / 2) + 1) await host.ok("systemctl stop client");
       if (round === rounds) await host.ok(`rm ${dropIn}`);
       const pid = await host.ok(`echo ${mainPid}`);
       const output = await (round === 1
-        ? install(host, current, "--no-install-recommends")
+        ? installWithDpkg(host, current)
         : host.ok("/var/lib/dpkg/info/weft.postinst configure 2>&1"));
       assert.match(output, /containers kept running/);
       assert.equal(await host.ok(containers), before, `round ${round}`);
