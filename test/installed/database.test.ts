@@ -1,11 +1,20 @@
-// PostgreSQL with a named volume and no constraint, on three installed hosts. After each event it must have every row
-// whose insertion it has acknowledged.
+// A manager and two workers with Debian 12 and 13, from the previous release to a purge. They run PostgreSQL with a named
+// volume and no constraint. After each event it must have every row whose insertion it has acknowledged.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { eventually } from "../support/lab.ts";
 import { postgresArchive, postgresImage } from "../support/postgres-image.ts";
-import { currentPackage, install, previousCommit, releasedPackage } from "./weft-package.ts";
+import {
+  currentPackage,
+  importToolbox,
+  install,
+  installWithDpkg,
+  listRemains,
+  previousCommit,
+  purgeWithData,
+  releasedPackage,
+} from "./weft-package.ts";
 
 const stack = `
 services:
@@ -35,7 +44,7 @@ test("a database keeps its rows", async (t) => {
   ];
   const hosts = [manager, second, third];
   for (const host of hosts) {
-    await install(host, released, "--no-install-recommends");
+    await installWithDpkg(host, released);
     await host.ok(`docker import ${host.copyIn(await postgresArchive())} ${postgresImage}`);
   }
   await manager.ok(`docker swarm init --advertise-addr ${manager.address}`);
@@ -70,10 +79,14 @@ test("a database keeps its rows", async (t) => {
   await checkAndInsert();
   for (const node of ["one", "three"]) await set(node, "active");
 
-  await t.test("through the upgrade of the package, and an update while only the manager has it", async () => {
-    await install(manager, current, "--no-install-recommends");
-    await survives(() => manager.ok("docker service update -d --env-add A=1 shop_db"));
-    for (const host of [second, third]) await install(host, current, "--no-install-recommends");
+  await t.test("through an upgrade that fails no request, and an update while only the manager has it", async (t) => {
+    const upgrade = async (host: BootedHost) =>
+      assert.match(await install(host, current, "--no-install-recommends"), /weftd has restarted/);
+    await whileSiteIsVisited(t, [manager, second, third], async () => {
+      await upgrade(manager);
+      await survives(() => manager.ok("docker service update -d --env-add A=1 shop_db"));
+      for (const host of [second, third]) await upgrade(host);
+    });
     await checkAndInsert();
   });
 
@@ -123,7 +136,42 @@ test("a database keeps its rows", async (t) => {
     await survives(() => third.reboot());
     t.diagnostic(`rows: ${rows}, inserts during the drain: ${acknowledged.length} of ${id}`);
   });
+
+  await t.test("a purge leaves nothing on a worker with Debian 12", async () => {
+    const listTasks = "ps -eo args | grep -x 'sleep 100000'";
+    await set("two", "active");
+    await second.until(listTasks, "sleep 100000");
+    await purgeWithData(second);
+    assert.equal(await second.ok(`${listRemains}; command -v docker; ${listTasks}; true`), "");
+  });
 });
+
+/** Runs a site on each host during `act`. No request through the routing mesh may fail, and no task may be replaced. */
+async function whileSiteIsVisited(
+  t: TestContext,
+  hosts: readonly [manager: BootedHost, worker: BootedHost, visitor: BootedHost],
+  act: () => Promise<void>,
+): Promise<void> {
+  const [manager, , visitor] = hosts;
+  const siteTasks = "docker service ps web --no-trunc --format '{{.ID}} {{.DesiredState}}' | sort";
+  const request = (address: string) => `curl -sSf -m 30 -o /dev/null http://${address}:8080/passwd`;
+  const round = hosts.map(({ address }) => `${request(address)} && echo answered || echo failed ${address}`).join("; ");
+  for (const host of hosts) await importToolbox(host);
+  const options = "--no-resolve-image --name web --mode global --init -p 8080:80";
+  await manager.ok(`docker service create -q ${options} toolbox httpd -f -h /etc`);
+  await visitor.until(`docker run --rm toolbox sh -c 'for i in 1 2 3 4 5; do ${round}; done' | sort -u`, "answered");
+  await visitor.ok(`docker run -d --name client toolbox sh -c 'while :; do ${round}; sleep 0.2; done'`);
+  const before = await manager.ok(siteTasks);
+
+  await act();
+  await manager.until("docker node ls --format '{{.Status}}' | uniq", "Ready");
+  assert.equal(await manager.ok(siteTasks), before);
+  t.diagnostic(`requests: ${await visitor.ok("docker logs client | grep -c answered")}`);
+  assert.equal(await visitor.ok("docker logs -t client 2>&1 | sed '/ answered$/d'"), "");
+
+  await visitor.ok("docker rm -f client");
+  await manager.ok("docker service rm web");
+}
 
 async function runningTask(manager: BootedHost): Promise<string | undefined> {
   const { stdout } = await manager.run(`${tasks} --format '{{.ID}} {{.CurrentState}}'`);

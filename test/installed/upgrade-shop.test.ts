@@ -1,7 +1,8 @@
-// `weft setup` upgrades three managers of release 0.9.0, while visitors use examples/shop and 30 small sites.
+// `weft setup` upgrades three managers of release 0.9.0, while visitors use examples/shop and 12 small sites.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namespacePath } from "../../src/clients/lab/model.ts";
+import { packageVersion } from "../../src/lib/base/installation.ts";
 import { installedVersion } from "../../tools/package/model.ts";
 import { checkOut } from "../shop/checkout.ts";
 import { openClient } from "../shop/client.ts";
@@ -13,6 +14,7 @@ import { createSites, SitesVisitor } from "./small-sites.ts";
 import {
   bootLaptop,
   bootServerWithEngine,
+  daemonsOf,
   formManagers,
   installClient,
   listNodes,
@@ -30,7 +32,8 @@ import {
 const showVersion = "dpkg-query --show weft | cut -f2";
 const earlierClient = "DOCKER_HOST=ssh://root@a node /opt/package/weft.cjs";
 const currentClient = "DOCKER_HOST=ssh://root@a weft";
-const sites = siteNames(30);
+const sites = siteNames(12);
+const setup = "weft setup root@a root@b root@c";
 
 test("the shop through an upgrade from 0.9.0", { timeout: 2_400_000 }, async (t) => {
   await using group = await BootedHosts.open("upgrade-shop");
@@ -78,9 +81,10 @@ test("the shop through an upgrade from 0.9.0", { timeout: 2_400_000 }, async (t)
     assert.equal(await tasksOf("shop_db shop_redis"), databaseTasks);
   };
 
-  const untilRunning = async (host: BootedHost, version: string) => {
+  const untilUpgraded = async (host: BootedHost) => {
     await host.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
-    assert.equal(await host.ok(showVersion), version);
+    assert.equal(await host.ok(showVersion), installedVersion());
+    assert.match(await host.ok("docker version"), new RegExp(`Weft:\\s+Version:\\s+${packageVersion()}`));
   };
 
   // Whether the proxies are replaced depends on the two releases' supervisors and versions of Node.
@@ -91,8 +95,8 @@ test("the shop through an upgrade from 0.9.0", { timeout: 2_400_000 }, async (t)
 
   await underRequests("the upgrade keeps the services' tasks", async () => {
     const before = await allTasks();
-    await laptop.ok(`weft setup root@a root@b root@c ${upgradeOptions}`);
-    for (const host of servers) await untilRunning(host, installedVersion());
+    await laptop.ok(`${setup} ${upgradeOptions}`);
+    for (const host of servers) await untilUpgraded(host);
     await untilProxiesAreCurrent();
 
     assert.equal(await allTasks(), before);
@@ -118,5 +122,23 @@ test("the shop through an upgrade from 0.9.0", { timeout: 2_400_000 }, async (t)
   await underRequests("the client of 0.9.0 deploys after the new client's release", async () => {
     await checkout.changeCode();
     await deploy(earlierClient);
+  });
+
+  await t.test("setup stops at the first host whose weftd does not start, also in a second run", async () => {
+    for (const host of servers) host.write("/etc/default/weft", 'WEFTD_OPTS="--no-such-flag"\n');
+    const before = await daemonsOf(servers);
+    for (const message of [/weftd does not run.*Setup has stopped/s, /and start weftd.*Setup has stopped/s]) {
+      const { code, output } = await laptop.run(`${setup} --yes --reinstall`);
+      assert.match(output, message);
+      assert.equal(code, 1);
+      assert.equal((await daemonsOf(servers)).filter((pid, at) => pid === before[at]).length, 2);
+    }
+  });
+
+  await t.test("--reinstall repairs that host, and goes on to the others", async () => {
+    // systemd's next attempt would otherwise repair it.
+    const stopRetries = "systemctl is-active weftd || systemctl stop weftd";
+    for (const host of servers) await host.ok(`${stopRetries}; : >/etc/default/weft`);
+    assert.match(await laptop.ok(`${setup} --yes --reinstall`), /and start weftd.*The swarm is ready/s);
   });
 });
