@@ -1,8 +1,8 @@
 // Stops the engine in each usual way, and compares what runs meanwhile and afterwards with Docker's package.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
-import { currentPackage, importToolbox, install, previousCommit, releasedPackage } from "./weft-package.ts";
+import { type BootedHost, BootedHosts, dockerPackages, enginePackages } from "../support/booted-host.ts";
+import { currentPackage, importToolbox, installWithDpkg, previousCommit, releasedPackage } from "./weft-package.ts";
 
 const containers = {
   plain: "",
@@ -73,19 +73,16 @@ async function stopAndStart(host: BootedHost, stop: string, start = "systemctl s
 test("a stop ends what Docker's ends, and a restart or an upgrade keeps the tasks", async (t) => {
   await using hosts = await BootedHosts.open("stops");
   const current = await currentPackage();
-  const docker = await hosts.boot("docker", "trixie", enginePackages);
-  await docker.apt("install --no-install-recommends docker.io docker-cli");
+  const docker = await hosts.boot("docker", "trixie", dockerPackages);
   await createWorkload(docker);
   const expected = new Map<string, Outcome>();
   for (const stop of Object.values(stops)) expected.set(stop, await stopAndStart(docker, stop));
   t.diagnostic(`Docker: ${JSON.stringify([...expected.values()])}`);
 
-  const checkStops = async (host: BootedHost) => {
-    for (const [name, stop] of Object.entries(stops)) {
-      assert.deepEqual(await stopAndStart(host, stop), expected.get(stop), name);
-    }
-    assert.deepEqual(await stopAndStart(host, "weft down", "weft up"), expected.get(stops["systemctl stop"]));
-
+  const checkStops = async (host: BootedHost, chosen: readonly string[]) => {
+    for (const stop of chosen) assert.deepEqual(await stopAndStart(host, stop), expected.get(stop), stop);
+  };
+  const checkRestarts = async (host: BootedHost) => {
     await startWorkload(host);
     const tasks = await host.ok(taskProcesses);
     for (const restart of ["weft restart", "systemctl restart docker", "systemctl try-restart weftd"]) {
@@ -94,30 +91,36 @@ test("a stop ends what Docker's ends, and a restart or an upgrade keeps the task
     }
   };
 
+  // All ways end in the same signal to weftd. These two find it by a name that Docker's package has too.
   await t.test("on a migrated host", async () => {
-    await install(docker, current, "--no-install-recommends");
+    await installWithDpkg(docker, current);
     await docker.ok("weft take-over");
-    await checkStops(docker);
+    await checkStops(docker, [stops["systemctl stop"], stops["service stop"]]);
+    await checkRestarts(docker);
   });
   await docker.destroy();
 
   await t.test("on an upgraded host", async () => {
     const host = await hosts.boot("upgraded", "trixie", enginePackages);
-    await install(host, await releasedPackage(previousCommit), "--no-install-recommends");
+    await installWithDpkg(host, await releasedPackage(previousCommit));
     await createWorkload(host);
     await startWorkload(host);
     const before = await host.ok(keptProcesses);
-    await install(host, current, "--no-install-recommends");
+    await installWithDpkg(host, current);
     assert.equal(await host.ok(keptProcesses), before);
-    await checkStops(host);
+    await checkRestarts(host);
+    // After this stop, nothing runs that the earlier release has started, and the host is like a new one.
+    await checkStops(host, [stops["systemctl stop"]]);
     await host.destroy();
   });
 
   const host = await hosts.boot("new", "trixie", enginePackages);
   await t.test("on a new host", async () => {
-    await install(host, current, "--no-install-recommends");
+    await installWithDpkg(host, current);
     await createWorkload(host);
-    await checkStops(host);
+    await checkStops(host, Object.values(stops));
+    assert.deepEqual(await stopAndStart(host, "weft down", "weft up"), expected.get(stops["systemctl stop"]));
+    await checkRestarts(host);
   });
 
   await t.test("with live-restore only weft down --all ends them", async () => {

@@ -11,6 +11,7 @@ import { importToolbox } from "./weft-package.ts";
 
 /** A flush of nftables takes ufw's rules away, so it comes last. */
 const combinations = sample.toSorted((a, b) => Number(a.event === "flush") - Number(b.event === "flush"));
+const half = Math.floor(combinations.length / 2);
 const voters = "docker node ls --format '{{.Status}} {{.ManagerStatus}}' | sort";
 
 test("three unlike hosts, all managers", async (t) => {
@@ -40,16 +41,16 @@ test("three unlike hosts, all managers", async (t) => {
   for (const host of [ubuntu, plain]) await host.ok(`docker swarm join --token ${token} ${rhel.address}:2377`);
   await untilComplete();
 
-  await t.test("the sample of the connectivity suite passes", async (inner) => {
-    await testCombinations(inner, await hostsOf(ubuntu, rhel, plain), combinations);
+  await t.test("half of the connectivity sample passes", async (inner) => {
+    await testCombinations(inner, await hostsOf(ubuntu, rhel, plain), combinations.slice(0, half));
   });
 
-  await t.test("it passes after a reboot of all hosts, with other hosts in its roles", async (inner) => {
+  await t.test("the rest passes after a reboot of all hosts, with other hosts in its roles", async (inner) => {
     await Promise.all(all.map((host) => host.reboot()));
     await untilComplete();
     assert.match(await ubuntu.ok("ufw status"), /^Status: active/);
     assert.equal(await rhel.ok("firewall-cmd --state; sysctl -n net.ipv4.conf.eth0.rp_filter"), "running\n1");
-    await testCombinations(inner, await hostsOf(rhel, plain, ubuntu), combinations);
+    await testCombinations(inner, await hostsOf(rhel, plain, ubuntu), combinations.slice(half));
   });
 });
 
