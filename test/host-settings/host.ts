@@ -69,7 +69,8 @@ export async function startWorkload(host: BootedHost): Promise<void> {
   await host.reboot();
   await host.ok("systemctl start docker || { journalctl -b -n 20; exit 1; }");
   await importToolbox(host);
-  await host.ok(`docker network create own
+  // Unlike Docker, Weft would apply the setting `ip` to this network too.
+  await host.ok(`docker network create -o com.docker.network.bridge.host_binding_ipv4=0.0.0.0 own
     docker run -d --name plain -p 8080:80 --add-host gateway:host-gateway toolbox
     docker run -d --name web -p 8081:80 --network own toolbox httpd -f
     since=$(date +%s); systemctl reload docker
