@@ -3,7 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
-import { currentPackage, importToolbox, install, listRemains, purgeWithData, releasedPackage } from "./weft-package.ts";
+import {
+  currentPackage,
+  importToolbox,
+  installWithDpkg,
+  listRemains,
+  purgeWithData,
+  releasedPackage,
+} from "./weft-package.ts";
 
 const dropIn = "/etc/systemd/system/docker.service.d/override.conf";
 const daemonJson = "/etc/docker/daemon.json";
@@ -44,7 +51,7 @@ test("on a new host with a partition at /var/lib/docker", async (t) => {
   await using hosts = await BootedHosts.open("docker-settings");
   const [host, file] = await Promise.all([hosts.boot("new", "trixie", enginePackages), currentPackage()]);
   await host.ok(`mkdir -p /srv/disk/lost+found /var/lib/docker; mount --bind /srv/disk /var/lib/docker`);
-  await install(host, file, "--no-install-recommends");
+  await installWithDpkg(host, file);
   await importToolbox(host);
   await host.ok("docker run -d --name web --restart always -p 8080:80 --init toolbox httpd -f");
 
@@ -231,15 +238,16 @@ test("an upgrade from 0.7.0 applies what closes something, and holds back the re
   await runDockerd(host, `/usr/bin/dockerd -H fd:// ${closing} ${opening} --data-root /srv/docker ${failing}`);
   host.write(daemonJson, JSON.stringify({ debug: true }));
   host.write("/etc/default/docker", "HTTPS_PROXY=http://127.0.0.1:3128\n");
-  await install(host, released, "--no-install-recommends");
+  await installWithDpkg(host, released);
   await importToolbox(host);
   await host.ok("docker run -d --name web --init toolbox httpd -f");
   const web = "docker inspect -f '{{.State.Pid}}' web";
   const pid = await host.ok(web);
+  assert.equal(await reachesWeb(host), true);
 
   await t.test("no data moves, no listener opens, and weftd starts", async () => {
     host.write(daemonJson, JSON.stringify({ debug: true, "exec-root": "/run/docker" }));
-    const output = await install(host, current, "--no-install-recommends");
+    const output = await installWithDpkg(host, current);
     assert.equal(await host.ok(`${web}; ${dataRoot}; ${listeners}`), `${pid}\n/var/lib/weft\n0`);
     const held = [
       /--host=tcp:\S+/,
@@ -281,22 +289,21 @@ test("an upgrade from 0.7.0 keeps what the operator has added to the unit", asyn
   await using hosts = await BootedHosts.open("docker-settings-unit");
   const [released, current] = [await releasedPackage("df743289"), await currentPackage()];
   const host = await hosts.boot("old", "trixie", enginePackages);
-  const replaceBy = (file: string) => install(host, file, "--no-install-recommends");
   const startOverWithReleased = async () => {
     await purgeWithData(host);
-    await replaceBy(released);
+    await installWithDpkg(host, released);
   };
   const limitsDropIn = "/etc/systemd/system/docker.service.d/limits.conf";
   const limits = `docker run --rm toolbox sh -c 'echo $(ulimit -l) $(ulimit -n) $(cut -d" " -f19 /proc/self/stat)'`;
   const restartAll = "systemctl daemon-reload; weft down --all; weft up";
   host.write(limitsDropIn, "[Service]\nLimitMEMLOCK=48K\nLimitNOFILE=3000\nNice=3\n");
-  await replaceBy(released);
+  await installWithDpkg(host, released);
   await importToolbox(host);
   const before = await host.ok(limits);
   assert.equal(before, "48 3000 3");
 
   await t.test("containers keep its limits, also when containerd starts again", async () => {
-    await assertSilent(host, await replaceBy(current));
+    await assertSilent(host, await installWithDpkg(host, current));
     await host.reboot();
     assert.equal(await host.ok(limits), before);
   });
@@ -330,7 +337,7 @@ test("an upgrade from 0.7.0 keeps what the operator has added to the unit", asyn
     const copy = "sed 's|--data-root /var/lib/weft|--data-root /srv/weft|' /usr/lib/systemd/system/weftd.service";
     await host.ok(`weft down --all; ${copy} >/etc/systemd/system/weftd.service; systemctl daemon-reload; weft up`);
     await host.ok("docker volume create kept");
-    assert.match(await replaceBy(current), /your own command for weftd wins/);
+    assert.match(await installWithDpkg(host, current), /your own command for weftd wins/);
     assert.equal(await host.ok(`${dataRoot}; docker volume ls -q`), "/srv/weft\nkept");
   });
 });

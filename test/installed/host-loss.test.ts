@@ -68,7 +68,7 @@ test("a site survives the loss of its hosts", { skip: withoutS3 }, async (t) => 
     await installOn(host);
     await host.ok(`docker import -c 'ENV PGUSER=postgres' ${host.copyIn(await databasesArchive())} databases`);
   }
-  assert.notEqual((await one.run("command -v restic")).code, 0, "only the package has restic");
+  assert.equal(await one.ok("command -v restic || echo none"), "none", "only the package has restic");
   await one.ok(`docker swarm init --advertise-addr ${one.address}`);
   await join(one, "manager", [two, three]);
   one.write("/root/stack.yaml", stack);

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Engine, stop } from "../directory-histories/engine.ts";
-import { BootedHosts, enginePackages } from "../support/booted-host.ts";
-import { currentPackage, install } from "./weft-package.ts";
+import { BootedHosts, dockerPackages } from "../support/booted-host.ts";
+import { currentPackage, installWithDpkg } from "./weft-package.ts";
 
 const current = await currentPackage();
 const running = "docker inspect -f '{{.State.Pid}}' $(docker ps -q)";
@@ -30,14 +30,13 @@ const layouts = {
 for (const [name, { script, path, reported }] of Object.entries(layouts)) {
   test(`a take-over keeps all data on Docker's disk behind ${name}`, async () => {
     await using hosts = await BootedHosts.open("own-disk");
-    const engine = new Engine(await hosts.boot("old", "trixie", `${enginePackages} docker-cli restic`));
+    const engine = new Engine(await hosts.boot("old", "trixie", dockerPackages));
     const { host } = engine;
-    await host.apt("install --no-install-recommends docker.io");
     await host.ok(`${stop}; rm -rf /var/lib/docker; mkdir -p /srv/disk/docker /etc/docker
       echo '/srv/disk /srv/disk none bind' >/etc/fstab; mount -a; ${script}; systemctl daemon-reload; systemctl start docker`);
     await engine.deploy();
     await host.ok("mkdir /srv/disk/docker/project; echo mine >/srv/disk/docker/project/file");
-    await install(host, current, "--no-install-recommends");
+    await installWithDpkg(host, current);
 
     const rows: string[] = [];
     const checkRows = async (row: string) => {
@@ -56,7 +55,8 @@ for (const [name, { script, path, reported }] of Object.entries(layouts)) {
     };
 
     await checkRows("before");
-    assert.notEqual((await host.run("WEFT_CRASH_AFTER=take-over.entry-moved@3 weft take-over")).code, 0);
+    const killed = await host.run("WEFT_CRASH_AFTER=take-over.entry-moved@3 weft take-over; exit");
+    assert.equal(killed.code, 137, killed.output);
     await takeOver();
     await checkRows("taken");
 
@@ -85,14 +85,13 @@ for (const [name, { script, path, reported }] of Object.entries(layouts)) {
 
 test("a disk for the volumes alone stays where fstab has it, and the way back stays open", async () => {
   await using hosts = await BootedHosts.open("own-disk");
-  const engine = new Engine(await hosts.boot("old", "trixie", `${enginePackages} docker-cli restic`));
+  const engine = new Engine(await hosts.boot("old", "trixie", dockerPackages));
   const { host } = engine;
-  await host.apt("install --no-install-recommends docker.io");
   await host.ok(`${stop}; mkdir -p /srv/disk/lost+found; echo '/srv/disk /var/lib/docker/volumes none bind' >/etc/fstab
     mount -a; systemctl daemon-reload; systemctl start docker`);
   await engine.deploy();
   await engine.write("before");
-  await install(host, current, "--no-install-recommends");
+  await installWithDpkg(host, current);
 
   await host.ok("weft take-over");
   await host.reboot();

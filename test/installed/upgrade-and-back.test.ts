@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { namespacePath } from "../../src/clients/lab/model.ts";
 import { installedVersion } from "../../tools/package/model.ts";
 import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { eventually } from "../support/lab.ts";
 import { underLoad } from "../support/requests.ts";
 import { composeOf, findRows, importLedgerImage, type LedgerSite, pagePath, queryOf } from "./ledger-sites.ts";
 import { codeBlockWith } from "./manual.ts";
@@ -107,6 +108,11 @@ class Cluster {
   }
 
   async checkIntruder(): Promise<void> {
+    const fromWeb = `for id in $(docker ps -qf name=locked_web); do docker exec $id sh -c '${callDatabase}'; done`;
+    await eventually("the same call gets through from web", async () => {
+      const results = await Promise.all(this.servers.map((host) => host.run(fromWeb)));
+      return results.some(({ stdout }) => stdout.includes("open"));
+    });
     assert.equal(await this.servers[0].ok("docker service logs --raw locked_intruder | sort -u"), "closed");
   }
 }
@@ -178,8 +184,10 @@ test("an upgrade from 0.9.0, and the way back", { timeout: 3_000_000 }, async (t
   await t.test("the upgrade fails no request, replaces no container and loses no row", async (t) => {
     const listContainers = () => Promise.all(servers.map((host) => host.ok("docker ps -q | sort")));
     const before = await listContainers();
-    const callAdminPort = `curl -so /dev/null -m 0.5 ${b.address}:${adminPort} && echo open || echo closed`;
-    await laptop.ok(`systemd-run --unit probe sh -c 'while sleep 0.1; do ${callAdminPort}; done >/root/probes'`);
+    const callAdminPort = ({ address }: BootedHost) =>
+      `curl -so /dev/null -m 0.5 ${address}:${adminPort} && echo open || echo closed`;
+    await laptop.until(callAdminPort(a), "open");
+    await laptop.ok(`systemd-run --unit probe sh -c 'while sleep 0.1; do ${callAdminPort(b)}; done >/root/probes'`);
 
     await cluster.underRequests(t, async () => {
       await laptop.ok(`weft setup root@a root@b root@c ${upgradeOptions}`);

@@ -54,7 +54,7 @@ export const commonChecks: readonly Check[] = [
   onServer("a container on the default bridge reaches a site", "inside plain $site"),
   onServer("a container reaches another by name", "inside web admin:81"),
   onServer("a container reaches a port published on its host", "inside web $server:8080"),
-  onServer("networks are isolated", "inside admin web && ! inside plain 172.30.0.10"),
+  onServer("networks are isolated", "inside admin web && is_blocked_inside plain 172.30.0.10"),
   onServer("the host reaches a published port", "get 127.0.0.1:8080 && get $server:8080"),
   onServer("the host reaches a site by name", "get site.test"),
   onServer("the host keeps its advertised IPv6 route", 'get "[$site6]"'),

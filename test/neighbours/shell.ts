@@ -19,6 +19,9 @@ const functions = `
   # is_blocked CURL-ARGUMENT...: no connection comes about.
   is_blocked() { [ "$(get -o /dev/null -w '%{num_connects}' "$@")" = 0 ]; }
 
+  # is_blocked_inside CONTAINER URL: the same for a container. A curl that has not run prints nothing.
+  is_blocked_inside() { [ "$(inside $1 -o /dev/null -w '%{num_connects}' $2)" = 0 ]; }
+
   # admits_only ALLOWED FORBIDDEN URL: of two client addresses, only the first gets through.
   admits_only() { get --interface $1 $3 && is_blocked --interface $2 $3 && get --interface $1 $3; }
 

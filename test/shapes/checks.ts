@@ -90,7 +90,8 @@ export const checks: readonly Check[] = [
     async run({ a, shape }) {
       await a.ok(`docker network create -d overlay --attachable --subnet 10.0.1.0/24 old
         docker run -d --name client --network old $(docker inspect -f {{.Image}} ${task})`);
-      assert.notEqual((await a.run(`docker exec client ${download(shape.database)}`)).code, 0);
+      const { stderr } = await a.run(`docker exec client ${download(shape.database)}`);
+      assert.match(stderr, /^curl: \((7|28)\) /, "no connection comes about");
       assert.match((await a.run(`weft doctor client ${shape.database}`)).output, /"old".*WEFT305/);
       assert.match((await a.run("weft doctor --production")).output, /hide any servers .*old \(10\.0\.1\.0/);
       await a.ok("docker rm -f client");

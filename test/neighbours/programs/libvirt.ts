@@ -29,6 +29,6 @@ export const libvirt: Neighbour = {
     onServer("a guest gets names", "ip netns exec guest timeout 2 busybox nslookup -type=a site.test 192.168.122.1"),
     onServer("a guest reaches a published port", "from guest $server:8080"),
     onServer("the host reaches a guest", "get 192.168.122.10"),
-    onServer("containers cannot reach a guest", "get 192.168.122.10 && ! inside web 192.168.122.10"),
+    onServer("containers cannot reach a guest", "get 192.168.122.10 && is_blocked_inside web 192.168.122.10"),
   ],
 };

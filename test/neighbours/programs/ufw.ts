@@ -28,6 +28,6 @@ export const ufw: Neighbour = {
     fromOutside("opens a published port only to the LAN", "admits_only $gateway $visitor $server:8081"),
     fromOutside("denies one visitor an open port", "admits_only $visitor 203.0.113.30 $server:8080"),
     fromOutside("closes the host's other ports", "get $server && is_blocked $server:2222"),
-    onServer("closes the host's other ports to containers", "get $server:2222 && ! inside web $server:2222"),
+    onServer("closes the host's other ports to containers", "get $server:2222 && is_blocked_inside web $server:2222"),
   ],
 };
