@@ -12,7 +12,14 @@ import { BootedHosts } from "../support/booted-host.ts";
 import { followTutorial, readTutorial } from "../support/tutorial.ts";
 import { checkBans } from "./bans.ts";
 import { codeBlocksOf } from "./manual.ts";
-import { bootLaptop, bootServerWithEngine, gatewayAddress, installClient, loadShopImages, startAuthority } from "./ssh-hosts.ts";
+import {
+  bootLaptop,
+  bootServerWithEngine,
+  gatewayAddress,
+  installClient,
+  loadShopImages,
+  startAuthority,
+} from "./ssh-hosts.ts";
 
 const page = "docs/tutorial-shop.md";
 
