@@ -26,6 +26,9 @@ export interface SharedLab extends TestLab {
 /** The keys of the stored records that go with the API's objects. */
 const objectKeys = /^(container|endpoint|network|volume|swarm\/(service|task|network|secret|config|node))\//;
 
+/** The keys of freed addresses that are not given out again yet. They end by themselves. */
+const expiringKeys = /^swarm\/resting\//;
+
 /** Reads the state of a new lab, once the hosts have set up what they learn from each other. */
 export async function readFirstState(lab: SharedLab): Promise<LabState> {
   const read = async () => ({
@@ -117,7 +120,7 @@ async function readRecords(lab: SharedLab): Promise<readonly string[]> {
 
 async function readSettings(lab: SharedLab): Promise<readonly string[]> {
   const records = lab.hosts.flatMap((host) => {
-    const keys = storedKeys(host).filter((key) => !objectKeys.test(key));
+    const keys = storedKeys(host).filter((key) => !objectKeys.test(key) && !expiringKeys.test(key));
     const forwarding = globSync("forwarding-*.json", { cwd: host.execRoot });
     return [...keys, ...forwarding].map((name) => `${host.hostname} record ${name}`);
   });
