@@ -1,7 +1,7 @@
 // Checks the order of the modules (ARCHITECTURE.md): imports point down, and enter another module through its mod.ts.
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
-import { folders, moduleOf, modules, narrow, open, openTo } from "./modules.ts";
+import { folders, moduleOf, modules, narrow, onlyFolders, open, openTo } from "./modules.ts";
 
 /** The folders between a file and its module. */
 function pathInModule(path: string): readonly string[] {
@@ -9,6 +9,10 @@ function pathInModule(path: string): readonly string[] {
     .slice(`src/${moduleOf(path)}/`.length)
     .split("/")
     .slice(0, -1);
+}
+
+function isLoose(path: string): boolean {
+  return onlyFolders.has(moduleOf(path) ?? "") && pathInModule(path).length === 0 && !path.endsWith("/mod.ts");
 }
 
 /** A subfolder counts as its parent, unless `order` lists it. Undefined for a file at the top of its module. */
@@ -48,6 +52,7 @@ export function findImportProblems(home: string, files: readonly string[]): read
   return [
     ...[...imports].flatMap(([file, targets]) => problemsBetweenModules(file, targets)),
     ...[...product].flatMap(([file, targets]) => problemsBetweenFolders(file, targets, codeImports)),
+    ...sources.filter(isLoose).map((file) => `${file}: move it into a folder, so that it has a place in the order`),
     ...findCycles(product),
   ];
 }
@@ -61,7 +66,7 @@ function problemsBetweenModules(file: string, targets: readonly string[]): reado
     if (to === undefined || to === from) return [];
     const isDown = narrow[from]?.includes(to) ?? modules.indexOf(to) > modules.indexOf(from);
     if (!isDown) return [`${file}: ${from} must not import ${to}`];
-    // A folder inside a module may have a mod.ts of its own, such as network/networks/ipam/mod.ts. Tests and their helpers
+    // A folder inside a module may have a mod.ts of its own, such as network/dns/mod.ts. Tests and their helpers
     // may import any file.
     const isOpen = open.has(to) || openTo[to]?.includes(from) === true || /\.test\.ts$|\/testing-/.test(file);
     return isOpen || target.endsWith("/mod.ts") ? [] : [`${file}: import ${target} through its mod.ts`];

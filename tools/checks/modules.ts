@@ -66,6 +66,9 @@ export const narrow: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
+/** Modules that have only `mod.ts` at their top, so that each file and type has its place in the order of `folders`. */
+export const onlyFolders = new Set(["core/network"]);
+
 /**
  * The folders of each module. Imports point down these lists too, and a file at the top of the module is
  * no way round them: it may only pass on types from above.
@@ -112,24 +115,12 @@ export const folders: Readonly<Record<string, readonly string[]>> = {
     "volumes",
   ],
   "core/network": [
-    "wiring",
-    "interfaces",
-    "diagnostics",
-    "cluster",
-    "sandbox",
-    "egress",
-    "ingress",
-    "services",
-    "networks/local",
-    "networks/catalogue",
-    "networks/ipam",
-    "dns",
-    "policy",
-    "portmapping",
-    "drivers",
-    "firewall",
-    "model",
-    "labels",
+    ...["wiring", "interfaces"],
+    ...["diagnostics", "diagnostics/readings", "diagnostics/ignored-settings", "diagnostics/reach"],
+    ...["cluster", "sandbox", "egress", "ingress", "services"],
+    ...["networks", "networks/local", "networks/catalogue", "networks/ipam"],
+    ...["dns", "policy", "policy/flows", "portmapping", "drivers", "drivers/plugins", "firewall"],
+    ...["model", "labels"],
   ],
   "swarm/node": ["images", "volumes", "underlay", "agent", "tasks", "peers"],
   "features/edge": ["leader", "forward", "peers", "floating", "proxy-addresses", "resources"],

@@ -12,9 +12,10 @@ export interface Target {
 export const targets: readonly Target[] = [
   {
     folder: "core/network/policy",
-    sources: ["address-classes", "identity", "labels", "protection", "rules", "verdict"],
+    sources: ["address-classes", "identity", "protection", "verdict"],
     tests: ["*"],
   },
+  { folder: "core/network/labels", sources: ["policy", "policy-rules", "stack"], tests: ["*", "../policy/*"] },
   { folder: "swarm/manager/control", sources: ["authorization"], tests: ["authorization"] },
   { folder: "features/policy/leader", sources: ["service-protection"], tests: ["*"] },
   { folder: "swarm/shared/tokens", sources: ["tokens"], tests: ["*"] },

@@ -61,7 +61,7 @@ export { defaultNetworksConfig, type NetworksConfig } from "./model/config.ts";
 export { type DataPath, dataPathLinks } from "./model/data-path-address.ts";
 export type * from "./model/model.ts";
 export { bareSandbox, isShortIdPrefix, meshPortsOf, plainEndpoint, unlessIdPrefixMatch } from "./model/model.ts";
-export { type Identity, type Owner, type Workload, workloadSchema } from "./model/owner.ts";
+export { type Identity, type Owner, type ServiceWorkload, type Workload, workloadSchema } from "./model/owner.ts";
 export { cidrSchema, endpointRequestSchema, networkSchema } from "./model/record-schemas.ts";
 export { connectsHosts, ingressSandboxId } from "./model/scope.ts";
 export type { ServiceSettings, SettingsUpdate } from "./model/service-settings.ts";

@@ -5,10 +5,10 @@ import type { Log } from "../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import { baseChain, type Kernel, type KernelObject, type Netns, nftLines, nftTables } from "../../kernel/mod.ts";
 import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
-import type { ContainerNetworks } from "../interfaces/containers.ts";
 import { addressGatewayName } from "../labels/egress.ts";
 import type { InheritedState } from "../model/inherited-state.ts";
-import { bareSandbox, type Sandbox } from "../model/model.ts";
+import type { Sandbox, SandboxRequest } from "../model/model.ts";
+import { bareSandbox } from "../model/model.ts";
 import type { RemoteName } from "../model/swarm.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { policyLabels } from "../policy/mod.ts";
@@ -28,7 +28,12 @@ export interface EgressGateway {
 
 interface EgressGatewaysDeps {
   readonly kernel: Pick<Kernel, "reconcile" | "sweepPeers">;
-  readonly containers: Pick<ContainerNetworks, "openSandbox" | "closeSandbox" | "sandbox" | "rename">;
+  readonly containers: {
+    openSandbox(request: SandboxRequest, signal: AbortSignal): Promise<Sandbox>;
+    closeSandbox(sandboxId: string, signal: AbortSignal): Promise<void>;
+    sandbox(sandboxId: string): Sandbox | undefined;
+    rename(sandboxId: string, containerName: string): Promise<void>;
+  };
   readonly catalogue: Pick<Catalogue, "endpointsOf">;
   readonly hostTable: EgressHostTable;
   readonly records: EndpointRecords;

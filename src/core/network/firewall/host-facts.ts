@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
 import { isMissing } from "../../../lib/base/missing.ts";
-import { type PortRange, parsePortRange } from "../portmapping/plan.ts";
 
 /** The state of IPv6 in weftd's namespace. It is absent if the kernel lacks it, or was booted with `ipv6.disable=1`. */
 export function hostIpv6(): "on" | "off" | "absent" {
@@ -19,15 +18,5 @@ export function filtersBridgedFrames(tables: "iptables" | "ip6tables" = "iptable
   } catch (error) {
     if (!isMissing(error)) throw error;
     return false;
-  }
-}
-
-/** The range for free host ports; the kernel's default if there is no such file. */
-export function ephemeralPorts(): PortRange {
-  try {
-    return parsePortRange(readFileSync("/proc/sys/net/ipv4/ip_local_port_range", "utf8"));
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-    return parsePortRange("");
   }
 }

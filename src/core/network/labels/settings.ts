@@ -9,9 +9,9 @@ import { isLifted } from "../../../lib/base/labels/protecting.ts";
 import { publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
 import { findLabel, readLabel } from "../../../lib/base/labels/read.ts";
 import { type LabelName, labelTable } from "../../../lib/base/labels/table.ts";
-import { stackLabel } from "../policy/identity.ts";
 import { egressOf, gatewayNamesOf } from "./egress.ts";
 import { isNamedOnly, namedPorts, type ServicePort } from "./service-port.ts";
+import { stackLabel } from "./stack.ts";
 
 interface Setting<Source, Stored extends z.ZodType = z.ZodType> {
   readonly label: LabelName;

@@ -1,6 +1,14 @@
 import type { Cidr, IpAddress, IpFamily } from "../../../lib/base/ip.ts";
-import type { DefaultPool } from "../networks/ipam/ipam.ts";
 import type { DnsOptions } from "./model.ts";
+
+/**
+ * A pool that is cut into blocks of prefix length `size`. The first free block is used (reference: network-data-plane
+ * 11.1).
+ */
+export interface DefaultPool {
+  readonly base: Cidr;
+  readonly size: number;
+}
 
 /** The part of the daemon's configuration that this module needs. */
 export interface NetworksConfig {

@@ -1,5 +1,8 @@
 // Network policy names the owners of endpoints. These records are stored with endpoints.
+
 import * as z from "zod";
+import type { Labels } from "../../../lib/base/labels/model.ts";
+import type { ServicePort } from "../labels/service-port.ts";
 
 /** A service or a plain container, as rules can name it. */
 export interface Identity {
@@ -17,7 +20,7 @@ export interface Identity {
 /** An identity with its own policy labels. */
 export interface Workload {
   readonly identity: Identity;
-  readonly labels: Readonly<Record<string, string>>;
+  readonly labels: Labels;
 }
 
 /**
@@ -52,3 +55,22 @@ export const ownerSchema: z.ZodType<Owner> = z.discriminatedUnion("kind", [
   }),
   z.object({ kind: z.literal("container"), ...workloadFields }),
 ]);
+
+/** A service as every node knows it. */
+export interface ServiceWorkload extends Workload {
+  /** The labels are reduced to each network's policy and stack. */
+  readonly networks: readonly { readonly id: string; readonly name: string; readonly labels: Labels }[];
+  readonly meshPorts: readonly ServicePort[];
+}
+
+export const serviceWorkloadSchema: z.ZodType<ServiceWorkload> = workloadSchema.extend({
+  networks: z.array(z.object({ id: z.string(), name: z.string(), labels: labelsSchema })),
+  meshPorts: z.array(
+    z.object({
+      name: z.string(),
+      protocol: z.enum(["tcp", "udp", "sctp"]),
+      targetPort: z.number(),
+      publishedPort: z.number(),
+    }),
+  ),
+});

@@ -2,8 +2,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { withNamedPorts } from "../labels/service-port.ts";
 import { type TaskSettings, type WholeServiceSettings, withTaskSettings } from "../labels/settings.ts";
-import type { ServiceWorkload } from "../policy/identity.ts";
 import type { EndpointRequest } from "./model.ts";
+import type { ServiceWorkload } from "./owner.ts";
 
 /** The two releases of a service with `weft.blue-green`, while both have tasks. */
 export interface BlueGreenSettings {

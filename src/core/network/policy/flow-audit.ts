@@ -4,6 +4,7 @@ import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Kernel } from "../../kernel/mod.ts";
 import type { Mode } from "../labels/policy.ts";
+import type { KnownRecords } from "../model/host.ts";
 import type { Identity } from "../model/owner.ts";
 import { type DirectorySources, flowDirectory, flowWorkload } from "./directory.ts";
 import { auditTable } from "./flows/audit-table.ts";
@@ -12,7 +13,7 @@ import { type OpenConnection, openConnections } from "./flows/open-connections.t
 import type { AuditedContainer } from "./flows/packet-events.ts";
 import type { FlowReporter } from "./flows/reporter.ts";
 import { fullServiceName } from "./identity.ts";
-import { isImplicit, type KnownRecords, type Member, ownerOf } from "./members.ts";
+import { isImplicit, type Member, ownerOf } from "./members.ts";
 import { decide, targetOf } from "./verdict.ts";
 
 export interface FlowAuditDependencies extends DirectorySources {

@@ -3,13 +3,14 @@ import type { Hub } from "../../../lib/base/async.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { ipv6For } from "../drivers/overlay/mod.ts";
 import type { Labels } from "../labels/policy.ts";
+import type { KnownRecords } from "../model/host.ts";
 import type { Endpoint } from "../model/model.ts";
-import type { Workload } from "../model/owner.ts";
+import type { ServiceWorkload, Workload } from "../model/owner.ts";
 import type { ServiceSettings } from "../model/service-settings.ts";
 import { type ClientSources, clientSources } from "./client-sources.ts";
 import type { FlowEvent } from "./flows/model.ts";
-import { type KeyExists, networkPolicyLabels, type ServiceWorkload } from "./identity.ts";
-import { addressesOf, isImplicit, type KnownRecords } from "./members.ts";
+import { type KeyExists, networkPolicyLabels } from "./identity.ts";
+import { addressesOf, isImplicit } from "./members.ts";
 import type { NetworkPolicy } from "./network-policy.ts";
 import type { PolicyNetwork } from "./verdict.ts";
 

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { closedLabels } from "../labels/policy.ts";
 import { parseRule } from "../labels/policy-rules.ts";
 import type { Identity, Workload } from "../model/owner.ts";
+import { serviceWorkloadSchema } from "../model/owner.ts";
 import {
   announcedOwner,
   confirmedByName,
@@ -13,7 +14,6 @@ import {
   peerFor,
   peerKeys,
   serviceWorkload,
-  serviceWorkloadSchema,
 } from "./identity.ts";
 import { audit, db, from } from "./testing.ts";
 

@@ -1,28 +1,8 @@
 import { hash } from "node:crypto";
-import * as z from "zod";
 import { closedLabels, isEnforcedOn, type Labels, policyLabelsIn } from "../labels/policy.ts";
 import { isPlainName, type RulePeer } from "../labels/policy-rules.ts";
-import type { ServicePort } from "../labels/service-port.ts";
-import { type Identity, type Owner, type Workload, workloadSchema } from "../model/owner.ts";
-
-/** A service as every node knows it. */
-export interface ServiceWorkload extends Workload {
-  /** The labels are reduced to each network's policy and stack. */
-  readonly networks: readonly { readonly id: string; readonly name: string; readonly labels: Labels }[];
-  readonly meshPorts: readonly ServicePort[];
-}
-
-export const serviceWorkloadSchema: z.ZodType<ServiceWorkload> = workloadSchema.extend({
-  networks: z.array(z.object({ id: z.string(), name: z.string(), labels: workloadSchema.shape.labels })),
-  meshPorts: z.array(
-    z.object({
-      name: z.string(),
-      protocol: z.enum(["tcp", "udp", "sctp"]),
-      targetPort: z.number(),
-      publishedPort: z.number(),
-    }),
-  ),
-});
+import { composeLabels, stackLabel, stackOf } from "../labels/stack.ts";
+import type { Identity, Owner, Workload } from "../model/owner.ts";
 
 /** These limit a gossip record to about 11 kB. One that is too large for a packet travels over TCP. */
 const [maxAnnouncedLabels, maxAnnouncedLength] = [1024, 128];
@@ -46,9 +26,6 @@ export function announcedOwner(owner: Owner, labels: Labels, networkLabels: Labe
   };
 }
 
-export const stackLabel = "com.docker.stack.namespace";
-const composeLabels = { project: "com.docker.compose.project", service: "com.docker.compose.service" } as const;
-
 export function labelDigest(key: string, value: string): string {
   return hash("sha256", `${key}=${value}`, "base64").slice(0, 8);
 }
@@ -62,11 +39,6 @@ export function labelDigests(labels: Labels): readonly string[] {
       .map(([key, value]) => labelDigest(key, value))
       .sort(),
   );
-}
-
-/** The stack or compose project of a service, container or network. */
-export function stackOf(labels: Labels): string | undefined {
-  return labels[stackLabel] ?? labels[composeLabels.project];
 }
 
 /** The labels of a network that its rules depend on. */

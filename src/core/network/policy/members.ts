@@ -4,19 +4,13 @@ import type { IpAddress } from "../../../lib/base/ip.ts";
 import { isGatewayBridge } from "../drivers/bridge/gateway-bridge.ts";
 import { closedLabels, hasPolicy, isEnforcedOn } from "../labels/policy.ts";
 import type { Side } from "../labels/policy-rules.ts";
+import type { KnownRecords } from "../model/host.ts";
 import type { Endpoint, Network } from "../model/model.ts";
-import type { Owner, Workload } from "../model/owner.ts";
+import type { Owner, ServiceWorkload, Workload } from "../model/owner.ts";
 import type { OverlayPeer } from "../model/swarm.ts";
-import { identityKeys, type ServiceWorkload, serviceIdentity } from "./identity.ts";
+import { identityKeys, serviceIdentity } from "./identity.ts";
 import { needsPolicy } from "./placement.ts";
 import { type EffectivePolicy, effectivePolicy, type PolicyNetwork } from "./verdict.ts";
-
-/** The networks and endpoints that this host has stored. */
-export interface KnownRecords {
-  network(id: string): Network | undefined;
-  networks(): readonly Network[];
-  endpoints(): readonly Endpoint[];
-}
 
 /** An endpoint on a network, on this host or on another. */
 export type Member = {

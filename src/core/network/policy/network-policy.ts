@@ -7,8 +7,9 @@ import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import type { Seal, Store } from "../../../lib/store/mod.ts";
 import { canWriteHeaders, type Kernel, type Netns } from "../../kernel/mod.ts";
 import { ipv6For, type OverlayPolicy, unfilteredBridges } from "../drivers/overlay/mod.ts";
+import type { KnownRecords } from "../model/host.ts";
 import type { Endpoint, Network, ServicePort } from "../model/model.ts";
-import type { Owner } from "../model/owner.ts";
+import type { Owner, ServiceWorkload } from "../model/owner.ts";
 import { ingressSandboxId } from "../model/scope.ts";
 import type { OverlayPeer } from "../model/swarm.ts";
 import { type DirectorySources, flowDirectory, flowWorkload } from "./directory.ts";
@@ -17,9 +18,9 @@ import type { FlowDirectory, FlowEvent } from "./flows/model.ts";
 import { FlowReporter } from "./flows/reporter.ts";
 import { FormerMembers } from "./former-members.ts";
 import { HostAddresses } from "./host-addresses.ts";
-import { announcedOwner, type ServiceWorkload } from "./identity.ts";
+import { announcedOwner } from "./identity.ts";
 import { LearntNames } from "./learnt-names.ts";
-import { addressesOf, isLimited, type KnownRecords, type Member, Members, ownerOf } from "./members.ts";
+import { addressesOf, isLimited, type Member, Members, ownerOf } from "./members.ts";
 import {
   type NamespacePlan,
   NamespacePlanner,

@@ -1,5 +1,6 @@
 // The meaning of rules. `weft policy check` and `weft doctor` answer with these functions, and a property test compares the
 // kernel with them.
+
 import { contains, type IpAddress } from "../../../lib/base/ip.ts";
 import { acceptedPolicy, hasPolicy, type Labels, type Mode } from "../labels/policy.ts";
 import {
@@ -11,9 +12,10 @@ import {
   type RulePeer,
   type Side,
 } from "../labels/policy-rules.ts";
+import { stackOf } from "../labels/stack.ts";
 import type { Identity, Workload } from "../model/owner.ts";
 import type { AddressClass } from "./address-classes.ts";
-import { identityKeys, type KeyExists, peerFor, peerKeys, stackOf } from "./identity.ts";
+import { identityKeys, type KeyExists, peerFor, peerKeys } from "./identity.ts";
 
 export interface PolicyNetwork {
   readonly name: string;

@@ -3,8 +3,8 @@ import { Hub } from "../../../lib/base/async.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
 import { StoredTable, type StoredTableDeps } from "../../../lib/store/mod.ts";
 import { taskSettingsSchema, wholeServiceSettingsSchema } from "../labels/settings.ts";
+import { serviceWorkloadSchema } from "../model/owner.ts";
 import { differ, type ServiceSettings, type SettingsUpdate } from "../model/service-settings.ts";
-import { serviceWorkloadSchema } from "../policy/identity.ts";
 
 const stored: z.ZodType<ServiceSettings> = z.object({
   serviceId: z.string(),

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { EngineError } from "../../../../lib/base/errors.ts";
 import {
   bitsOf,
@@ -12,8 +13,9 @@ import {
   overlaps,
 } from "../../../../lib/base/ip.ts";
 import { hasRouter } from "../../drivers/parent/attachment.ts";
+import type { DefaultPool } from "../../model/config.ts";
 import type { EndpointRequest, IpamPool, IpamPoolSpec, Network, NetworkSpec } from "../../model/model.ts";
-import type { AddressUse, DefaultPool } from "./ipam.ts";
+import type { AddressUse } from "./ipam.ts";
 import { ipam } from "./mod.ts";
 
 interface PoolContext {

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { EngineError } from "../../../../lib/base/errors.ts";
 import {
   bitsOf,
@@ -12,8 +13,9 @@ import {
   type Span,
   spanOf,
 } from "../../../../lib/base/ip.ts";
+import type { DefaultPool } from "../../model/config.ts";
 import type { IpamPool } from "../../model/model.ts";
-import type { AddressUse, DefaultPool, Ipam } from "./ipam.ts";
+import type { AddressUse, Ipam } from "./ipam.ts";
 
 export const ipam: Ipam = { choosePool, chooseAddress };
 

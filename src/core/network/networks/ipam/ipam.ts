@@ -1,13 +1,5 @@
 import type { Cidr, IpAddress, IpFamily } from "../../../../lib/base/ip.ts";
-
-/**
- * A pool that is cut into blocks of prefix length `size`. The first free block is used (reference: network-data-plane
- * 11.1).
- */
-export interface DefaultPool {
-  readonly base: Cidr;
-  readonly size: number;
-}
+import type { DefaultPool } from "../../model/config.ts";
 
 /** The addresses of a subnet and their use. Derived from stored records, never stored itself. */
 export interface AddressUse {

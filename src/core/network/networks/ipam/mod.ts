@@ -2,6 +2,7 @@
  * Picks free subnets from pools and free addresses from subnets. Pure: the caller derives what is taken from stored
  * records, and stores the result. The cluster's allocator uses it too.
  */
+export type { DefaultPool } from "../../model/config.ts";
 export { ipam, poolUsage } from "./allocate.ts";
 export {
   findGatewayOverlaps,

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { ipFromBytes, parseCidr } from "../../../../lib/base/ip.ts";
-import type { DefaultPool } from "./ipam.ts";
+import type { DefaultPool } from "../../model/config.ts";
 
 const pool = (base: string, size: number): DefaultPool => ({ base: parseCidr(base), size });
 

@@ -1,9 +1,9 @@
 import type { IpAddress } from "../../../../../lib/base/ip.ts";
 import type { Netns } from "../../../../kernel/mod.ts";
 import { isPolicyLabel } from "../../../labels/policy.ts";
+import type { KnownRecords } from "../../../model/host.ts";
 import type { Network, Sandbox } from "../../../model/model.ts";
 import { ingressSandboxId } from "../../../model/scope.ts";
-import type { Catalogue } from "../../../networks/catalogue/catalogue.ts";
 import { parseOverlayOptions } from "../options.ts";
 import type { DataPathMonitor } from "./monitor.ts";
 
@@ -17,7 +17,7 @@ export interface ProbePath {
 
 interface ProbePathsDeps {
   readonly monitor: Pick<DataPathMonitor, "remoteHosts" | "steps" | "peerChanges">;
-  readonly catalogue: Pick<Catalogue, "networks" | "endpointsOn">;
+  readonly catalogue: Pick<KnownRecords, "networks" | "endpointsOn">;
   readonly sandbox: (id: string) => Pick<Sandbox, "netnsPath"> | undefined;
 }
 

@@ -3,9 +3,9 @@ import type { IpAddress } from "../../../../../lib/base/ip.ts";
 import type { Log } from "../../../../../lib/base/log.ts";
 import type { Random } from "../../../../../lib/base/random.ts";
 import type { Netns } from "../../../../kernel/mod.ts";
+import type { KnownRecords } from "../../../model/host.ts";
 import type { Sandbox } from "../../../model/model.ts";
 import { ingressSandboxId } from "../../../model/scope.ts";
-import type { Catalogue } from "../../../networks/catalogue/catalogue.ts";
 import type { EchoListener, EchoSocket } from "./echo-socket.ts";
 import { secretBytes } from "./members-table.ts";
 import type { RemoteEndpoint, RemoteHosts } from "./remote-hosts.ts";
@@ -24,7 +24,7 @@ export interface SourceChallengeDeps {
 export function ownNamespaceOn(
   networkId: string,
   host: {
-    readonly catalogue: Pick<Catalogue, "endpointsOn">;
+    readonly catalogue: Pick<KnownRecords, "endpointsOn">;
     readonly sandboxes: { sandbox(id: string): Pick<Sandbox, "netnsPath"> | undefined };
   },
 ): string | undefined {
