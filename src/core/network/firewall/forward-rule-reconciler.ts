@@ -8,7 +8,7 @@ import { disableDockerNat } from "./docker-nat.ts";
 import { admitBridges } from "./firewalld.ts";
 import { ensureForwardRules, type ForwardRules } from "./foreign-firewall.ts";
 import { knownChains, type Refusal } from "./forward-rule.ts";
-import { deferredClosing } from "./forwarding.ts";
+import { deferredClosing, type HostForwarding } from "./forwarding.ts";
 import { hostElement } from "./host-table.ts";
 import { nftKeywords } from "./nft-keywords.ts";
 import { ensureChainsForShorewall } from "./shorewall.ts";
@@ -23,8 +23,7 @@ interface ForwardRuleReconcilerOptions {
   readonly chains: ForeignChains | undefined;
   /** The families for which the host has a table. */
   readonly families: readonly IpFamily[];
-  /** The families in which the host forwards only for containers. */
-  readonly closed: () => readonly IpFamily[];
+  readonly forwarding: Pick<HostForwarding, "closed" | "closings">;
   /** The bridges of all networks. */
   readonly bridges: () => readonly string[];
   readonly execRoot: string;
@@ -51,6 +50,10 @@ export class ForwardRuleReconciler implements AsyncDisposable {
 
   constructor(options: ForwardRuleReconcilerOptions) {
     this.#options = options;
+    options.forwarding.closings.listen(() => {
+      // Before `ensure`, there is nothing to do.
+      if (this.#watch !== undefined) this.#scheduleCheck();
+    });
   }
 
   /**
@@ -61,11 +64,6 @@ export class ForwardRuleReconciler implements AsyncDisposable {
     this.#repairing = this.#repairing.then(() => this.#repair(signal));
     await this.#repairing;
     signal.throwIfAborted();
-  }
-
-  /** Called when the host's forwarding has been closed for a family. Before `ensure`, there is nothing to do. */
-  forwardingClosed(): void {
-    if (this.#watch !== undefined) this.#scheduleCheck();
   }
 
   /** Called when a network has come or gone. What its containers send passes when this returns. */
@@ -118,7 +116,7 @@ export class ForwardRuleReconciler implements AsyncDisposable {
       this.#legacyWatch ??= chains.watchLegacy(() => this.#scheduleCheck());
       await ensureUserChain(chains);
 
-      const closed = this.#options.closed();
+      const { closed } = this.#options.forwarding;
       const rules = await ensureForwardRules({ chains, families, closed, log }, signal);
       const refusals = [...rules.refusals, ...(await this.#admitBridges(signal))];
       this.#reportRefusals(refusals);

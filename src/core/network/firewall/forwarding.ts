@@ -1,5 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Hub } from "../../../lib/base/async.ts";
 import { writeFileAtomicSync } from "../../../lib/base/atomic-file.ts";
 import type { IpFamily } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
@@ -33,8 +34,6 @@ interface ForwardingOptions {
   readonly isOurs: boolean;
   /** Whether the host may route for everybody (`--ip-forward-no-drop`). */
   readonly isOpen: boolean;
-  /** Called when a family has been added to `closed`. */
-  readonly onClosed?: () => void;
   /** Reads the host's settings. Tests give their own. */
   readonly readState?: (family: IpFamily) => ForwardingState;
 }
@@ -50,6 +49,8 @@ export interface ForwardingState extends BeforeForwarding {
  * stored until the next boot, because the setting does not say who changed it.
  */
 export class HostForwarding {
+  /** Emits when a family has been added to `closed`. */
+  readonly closings = new Hub<void>();
   readonly #options: ForwardingOptions;
   readonly #done = new Map<IpFamily, Promise<void>>();
   readonly #closed = new Set<IpFamily>();
@@ -103,7 +104,7 @@ export class HostForwarding {
     await kernel.reconcile(`forwarding/${family}`, tables, signal);
     if (tables.length > 0) {
       this.#closed.add(family);
-      this.#options.onClosed?.();
+      this.closings.emit();
     }
     if (!isOn) log.info("enabled IP forwarding", { family, forEverybody: isOpen });
     const key = family === 4 ? "net.ipv4.ip_forward" : "net.ipv6.conf.all.forwarding";

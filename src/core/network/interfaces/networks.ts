@@ -140,7 +140,8 @@ export interface NetworkMember {
 interface HostNetworksDeps {
   readonly catalogue: Catalogue;
   readonly known: KnownNetworks;
-  readonly local: LocalNetworks;
+  readonly local: Omit<LocalNetworks, "remove">;
+  readonly removeLocal: LocalNetworks["remove"];
   readonly gateways: Pick<GatewayEndpoints, "disconnect">;
   readonly services: ServiceTable;
   readonly peerTable: PeerTable;
@@ -430,13 +431,13 @@ export class HostNetworks implements Networks {
   }
 
   async #remove(network: Network, signal: AbortSignal): Promise<void> {
-    const { events, local, swarm } = this.#deps;
+    const { events, removeLocal, swarm } = this.#deps;
     if (isPredefined(network)) {
       throw new EngineError("forbidden", `${network.spec.name} is a pre-defined network and cannot be removed`);
     }
     if (isOfSwarm(network)) {
       await swarm().remove(network.id, signal);
-    } else await local.remove(network, signal);
+    } else await removeLocal(network, signal);
     events.emit({ action: removalEventOf(network), network });
   }
 }

@@ -113,7 +113,8 @@ interface HostNodeNetworksDeps {
   readonly catalogue: Catalogue;
   readonly known: KnownNetworks;
   readonly overlay: OverlayDriver;
-  readonly local: LocalNetworks;
+  readonly local: Omit<LocalNetworks, "remove">;
+  readonly removeLocal: LocalNetworks["remove"];
   readonly shared: SharedNetworks;
   readonly renewal: Pick<AttachmentRenewal, "renew">;
   readonly hostPorts: Pick<HostPorts, "waitWhileKept">;
@@ -159,7 +160,7 @@ export class HostNodeNetworks implements NodeNetworks {
   removeSwarmNetwork(networkId: string, signal: AbortSignal): Promise<void> {
     const network = this.#deps.catalogue.network(networkId);
     if (network === undefined || !isNodeLocal(network)) return this.#deps.shared.remove(networkId, signal);
-    return this.#deps.mutex.run("networks", () => this.#deps.local.remove(network, signal));
+    return this.#deps.mutex.run("networks", () => this.#deps.removeLocal(network, signal));
   }
 
   renewAttachments(attachmentIds: readonly string[]): void {

@@ -31,7 +31,7 @@ interface NetworkRecoveryDeps {
   readonly remote: RemoteNetworks;
   readonly overlay: OverlayDriver;
   readonly egressTable: EgressHostTable;
-  readonly socketStore: SocketStore | undefined;
+  readonly socketStore?: SocketStore | undefined;
   readonly swarm: () => SwarmNetworks;
   readonly execRoot: string;
   readonly clock: Clock;
@@ -51,11 +51,6 @@ export class NetworkRecovery implements Disposable {
   constructor(deps: NetworkRecoveryDeps) {
     this.#deps = deps;
     if (deps.catalogue.endpoints().length > 0) this.#learn();
-  }
-
-  /** Whether recovery is over. From then on, endpoints without a sandbox are dead. */
-  get isFinished(): boolean {
-    return this.#deps.inherited.isRecovered;
   }
 
   /** Called when all living containers have been taken over: removes what the others left. */

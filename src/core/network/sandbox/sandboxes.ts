@@ -32,6 +32,8 @@ interface SandboxesDeps
     >,
     Pick<ReplanningDeps, "settings" | "ipv6Egress"> {
   readonly catalogue: Catalogue;
+  /** Only this class changes it. */
+  readonly liveSandboxes: Map<string, LiveSandbox>;
   readonly remote: RemoteNetworks;
   readonly balancers: Balancers;
   readonly netnsDirectory: string;
@@ -58,7 +60,7 @@ export class Sandboxes {
   readonly #attachments: Attachments;
   readonly #endpoints: SandboxEndpoints;
   readonly #applier: EndpointApplier;
-  readonly #live = new Map<string, LiveSandbox>();
+  readonly #live: Map<string, LiveSandbox>;
   readonly #mutex = new KeyedMutex();
   readonly #replanning: Replanning;
   readonly #recoveries: RecoveryRetries;
@@ -66,6 +68,7 @@ export class Sandboxes {
 
   constructor(deps: SandboxesDeps, steps: EndpointSteps) {
     this.#deps = deps;
+    this.#live = deps.liveSandboxes;
     this.#names = steps.names;
     this.#attachments = steps.attachments;
     this.#endpoints = steps.endpoints;
@@ -84,11 +87,6 @@ export class Sandboxes {
 
   has(sandboxId: string): boolean {
     return this.#live.has(sandboxId);
-  }
-
-  /** Whether the sandbox's processes have NET_ADMIN. */
-  controlsNetwork(sandboxId: string): boolean {
-    return this.#live.get(sandboxId)?.request.controlsNetwork === true;
   }
 
   requests(): readonly SandboxRequest[] {

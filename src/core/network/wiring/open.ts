@@ -14,11 +14,10 @@ import type { EdgeNetworks } from "../interfaces/edge.ts";
 import type { NetworkInspector } from "../interfaces/inspector.ts";
 import type { Networks } from "../interfaces/networks.ts";
 import type { NodeNetworks } from "../interfaces/node.ts";
-import { connectsHosts } from "../model/scope.ts";
+import { connectsHosts, ingressSandboxId } from "../model/scope.ts";
 import { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { type HostPolicy, hostPolicy } from "../policy/host-policy.ts";
 import type { NetworksOptions } from "./options.ts";
-import { startNetworkPolicy } from "./policy.ts";
 import { type Components, wire } from "./wiring.ts";
 
 /** This host's networking, with an interface for each of its users. */
@@ -39,9 +38,7 @@ export interface NetworkModule extends AsyncDisposable {
  */
 export async function openNetworks(options: NetworksOptions, signal: AbortSignal): Promise<NetworkModule> {
   await mkdir(join(options.execRoot, "netns"), { recursive: true, mode: 0o755 });
-  const components = wire(options, {
-    catalogue: await Catalogue.load(options.store, options.seal),
-  });
+  const components = wire(options, await Catalogue.load(options.store, options.seal));
   await components.policy.findModule();
   await start(options, components, signal);
   const { networks, containers, node, examiner, reader, queries, edge } = components;
@@ -65,7 +62,7 @@ function followResolvConf(options: NetworksOptions, { sandboxes }: Components): 
 
 /** Brings everything up: tables and forwarding first, then the predefined networks, then those that the store knows. */
 async function start(options: NetworksOptions, components: Components, signal: AbortSignal): Promise<void> {
-  const { catalogue, driver, forwarding, forwardRule, predefined, remote, shared } = components;
+  const { catalogue, driver, forwarding, forwardRules, predefined, remote, shared } = components;
   await components.settings.load();
   await components.hostPorts.load();
   await components.egressTable.set(storedOwner, storedElements(catalogue), signal);
@@ -84,7 +81,7 @@ async function start(options: NetworksOptions, components: Components, signal: A
   components.movedAddresses.start();
   await forwarding.ensure(4, signal);
   await forwarding.resume(signal);
-  await (options.forwardRule?.(signal) ?? forwardRule.ensure(signal));
+  await (options.forwardRule?.(signal) ?? forwardRules.ensure(signal));
   await remote.load();
   await predefined.ensureEmpty(signal);
   await predefined.ensureDefaultBridge(false, signal);
@@ -99,6 +96,21 @@ async function start(options: NetworksOptions, components: Components, signal: A
   }
   await shared.start(signal);
   await startNetworkPolicy(components);
+}
+
+/** Starts the policy, and keeps it informed of services' settings and other nodes of this host's addresses. */
+async function startNetworkPolicy({ policy, settings, catalogue, driver }: Components): Promise<void> {
+  for (const { serviceId, workload } of settings.all()) policy.setService(serviceId, workload);
+  settings.changes.listen((ids) => {
+    for (const id of ids) policy.setService(id, settings.get(id)?.workload);
+  });
+  policy.hostsChanged.listen(() => {
+    for (const endpoint of catalogue.endpointsOf(ingressSandboxId)) {
+      const network = catalogue.network(endpoint.networkId);
+      if (network !== undefined) driver(network.spec.driver).announceAgain?.(network, endpoint);
+    }
+  });
+  await policy.start();
 }
 
 function hostTables(options: NetworksOptions, { families, obeyingFamilies }: Components): readonly KernelObject[] {
@@ -116,7 +128,7 @@ async function close(components: Components): Promise<void> {
   await components.shared.stopReaping();
   await components.memberGuard[Symbol.asyncDispose]();
   components.dataPath[Symbol.dispose]();
-  await components.forwardRule[Symbol.asyncDispose]();
+  await components.forwardRules[Symbol.asyncDispose]();
   await components.replyRouting[Symbol.asyncDispose]();
   await components.admittedReturns[Symbol.asyncDispose]();
   await components.inputPair[Symbol.asyncDispose]();

@@ -31,7 +31,7 @@ interface LocalNetworksDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly config: Pick<NetworksConfig, "defaultAddressPools" | "defaultPublishAddress">;
-  readonly engineId: string | undefined;
+  readonly engineId?: string;
   readonly bridgeDefaults: BridgeDefaults;
   /** All networks known here, including the swarm's, because names are shared. */
   readonly all: () => readonly Network[];
@@ -39,8 +39,6 @@ interface LocalNetworksDeps {
   readonly isNamed: (name: string) => boolean;
   /** @throws {EngineError} if there is no driver with that name. */
   readonly driver: (name: string) => Driver;
-  /** Releases what containers that no longer exist still hold. */
-  readonly releaseDead: () => Promise<void>;
   readonly remote: RemoteNetworks;
   /** Notifies the host's firewall that the bridges have changed. */
   readonly bridgesChanged: (signal: AbortSignal) => Promise<void>;
@@ -234,8 +232,6 @@ export class LocalNetworks {
     if (network.spec.configOnly && this.#deps.all().some((other) => other.spec.configFrom === name)) {
       throw new EngineError("forbidden", `configuration network "${name}" is in use`);
     }
-    // The record of a container that is gone must not keep a network in use.
-    await this.#deps.releaseDead();
     const active = this.#deps.catalogue.endpointsOn(network.id);
     if (active.length > 0) {
       const holders = active.map((e) => `name:"${e.containerName}" id:"${shortId(e.id)}"`).join(", ");

@@ -3,8 +3,7 @@ import type { IpAddress } from "../../../../../lib/base/ip.ts";
 import type { Log } from "../../../../../lib/base/log.ts";
 import type { Random } from "../../../../../lib/base/random.ts";
 import type { Netns } from "../../../../kernel/mod.ts";
-import type { KnownRecords } from "../../../model/host.ts";
-import type { Sandbox } from "../../../model/model.ts";
+import type { Host } from "../../../model/host.ts";
 import { ingressSandboxId } from "../../../model/scope.ts";
 import type { EchoListener, EchoSocket } from "./echo-socket.ts";
 import { secretBytes } from "./members-table.ts";
@@ -21,16 +20,10 @@ export interface SourceChallengeDeps {
 }
 
 /** On ingress that is the node's own endpoint, because tasks may not send there. */
-export function ownNamespaceOn(
-  networkId: string,
-  host: {
-    readonly catalogue: Pick<KnownRecords, "endpointsOn">;
-    readonly sandboxes: { sandbox(id: string): Pick<Sandbox, "netnsPath"> | undefined };
-  },
-): string | undefined {
+export function ownNamespaceOn(networkId: string, host: Pick<Host, "catalogue" | "liveSandboxes">): string | undefined {
   const ids = host.catalogue.endpointsOn(networkId).map(({ sandboxId }) => sandboxId);
   const preferred = ids.includes(ingressSandboxId) ? [ingressSandboxId] : ids;
-  return preferred.flatMap((id) => host.sandboxes.sandbox(id)?.netnsPath ?? [])[0];
+  return preferred.flatMap((id) => host.liveSandboxes.get(id)?.path ?? [])[0];
 }
 
 /** Containers may not answer, so each round tries several of a host, and the next round others. */
