@@ -92,8 +92,6 @@ const modules = [
   "lib/base/labels/read",
   "lib/base/labels/table",
   "lib/base/host-access",
-  "core/network/policy/labels",
-  "core/network/label-settings",
   "core/network/drivers/overlay/options",
   "core/network/drivers/overlay/multicast",
   "core/network/drivers/parent/host-link",
@@ -108,8 +106,10 @@ const modules = [
   "clients/deploy/compose/parse",
 ];
 
-async function load(root: string) {
-  return Object.assign({}, ...(await Promise.all(modules.map((file) => import(`${root}/src/${file}.ts`)))));
+/** The readers of the network's labels have other paths in each release. */
+async function load(root: string, labelReaders: readonly string[]) {
+  const files = [...modules, ...labelReaders];
+  return Object.assign({}, ...(await Promise.all(files.map((file) => import(`${root}/src/${file}.ts`)))));
 }
 
 type Release = Awaited<ReturnType<typeof load>>;
@@ -286,12 +286,12 @@ function countsOf(verdicts: ReadonlyMap<string, Verdict>): string {
     .join(", ");
 }
 
-const now = await load(home);
+const now = await load(home, ["core/network/labels/policy", "core/network/labels/settings"]);
 const before = await loadRelease();
 
 async function loadRelease() {
   using tree = await unpackRelease("65f3210c");
-  return await load(tree.path);
+  return await load(tree.path, ["core/network/policy/labels", "core/network/label-settings"]);
 }
 
 test("each usual spelling means what a person would think", (t) => {
