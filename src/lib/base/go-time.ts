@@ -12,6 +12,11 @@ export function nanoTimeOf(ns: bigint): NanoTime {
   return { seconds: (ns - nanos) / second, nanos: Number(nanos) };
 }
 
+/** Parses a time in RFC 3339 with its nanoseconds, which `Date` does not have. @throws {RangeError} if it is none. */
+export function parseNanoTime(text: string): NanoTime {
+  return nanoTimeOf(Temporal.Instant.from(text).epochNanoseconds);
+}
+
 /** Go's zero time, which Docker's JSON uses for "never". */
 export const zeroTime = "0001-01-01T00:00:00Z";
 

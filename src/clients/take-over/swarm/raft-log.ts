@@ -1,9 +1,9 @@
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import zlib from "node:zlib";
 import { fromBinary } from "@bufbuild/protobuf";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type LogEntry, LogEntrySchema, type LogRecord, LogRecordSchema } from "../../../lib/wire/gen/swarm_raft_pb.ts";
-import { crc32c } from "./crc32c.ts";
 
 // A file of the log consists of records. Each has 8 bytes of length, little-endian, then the record and its padding:
 //
@@ -70,7 +70,7 @@ function readLogFile({ path, bytes, sum, isFirst, isLast }: LogFile, take: (entr
     const record = end <= bytes.length ? decodeRecord(bytes.subarray(at + lengthBytes, end - padding)) : undefined;
     const isSum = record?.type === BigInt(sumRecord);
     // The first file of a shortened log begins with the sum of those that are gone.
-    const next = record === undefined ? 0 : isSum && isFirst && at === 0 ? record.crc : crc32c(record.data, sum);
+    const next = record === undefined ? 0 : isSum && isFirst && at === 0 ? record.crc : zlib.crc32c(record.data, sum);
     if (record === undefined || next !== record.crc) {
       // After a crash, or while dockerd writes, the last record is not whole.
       if (isLast && (end > bytes.length || hasEmptySector(bytes, at, end))) break;

@@ -1,9 +1,9 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import zlib from "node:zlib";
 import { fromBinary } from "@bufbuild/protobuf";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type RaftSnapshot, RaftSnapshotSchema, SnapshotFileSchema } from "../../../lib/wire/gen/swarm_raft_pb.ts";
-import { crc32c } from "./crc32c.ts";
 
 /**
  * The newest whole snapshot of a manager's records; undefined if it has not made one yet. A crash may have cut off the
@@ -26,7 +26,7 @@ export async function readSnapshot(directory: string): Promise<RaftSnapshot | un
 function decodeSnapshot(bytes: Uint8Array): RaftSnapshot | undefined {
   try {
     const { crc, data } = fromBinary(SnapshotFileSchema, bytes);
-    return data.length > 0 && crc32c(data) === crc ? fromBinary(RaftSnapshotSchema, data) : undefined;
+    return data.length > 0 && zlib.crc32c(data) === crc ? fromBinary(RaftSnapshotSchema, data) : undefined;
   } catch {
     return undefined;
   }

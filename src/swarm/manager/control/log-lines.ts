@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { type Timestamp, TimestampSchema } from "@bufbuild/protobuf/wkt";
-import { formatNanoTime, nanoTimeOf } from "../../../lib/base/go-time.ts";
+import { formatNanoTime, nanoTimeOf, parseNanoTime } from "../../../lib/base/go-time.ts";
 import {
   type LogMessage,
   LogStream,
@@ -20,7 +20,7 @@ export function encodeLogOptions(options: ServiceLogOptions): LogSubscriptionOpt
     follow: options.follow,
     weftRemovedTasks: options.removedTasks === true,
     tail: options.tail === undefined ? 0n : BigInt(-(options.tail + 1)),
-    ...(since === undefined ? {} : { since: encodeTime(nanosOf(since)) }),
+    ...(since === undefined ? {} : { since: parseNanoTime(since) }),
   });
 }
 
@@ -45,12 +45,4 @@ export function encodeTime(nanos: bigint): Timestamp {
 
 export function nanosOfTimestamp({ seconds, nanos }: Pick<Timestamp, "seconds" | "nanos">): bigint {
   return seconds * nanosPerSecond + BigInt(nanos);
-}
-
-/** Parses an RFC 3339 time in UTC. @throws {RangeError} if the text is none. */
-function nanosOf(time: string): bigint {
-  const match = /^(.*?)(?:\.(\d{1,9})\d*)?Z$/.exec(time);
-  const ms = Date.parse(`${match?.[1] ?? ""}Z`);
-  if (match === null || Number.isNaN(ms)) throw new RangeError(`not a time in UTC: ${JSON.stringify(time)}`);
-  return BigInt(ms / 1000) * nanosPerSecond + BigInt((match[2] ?? "").padEnd(9, "0"));
 }

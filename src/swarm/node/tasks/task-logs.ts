@@ -1,12 +1,12 @@
 import { create } from "@bufbuild/protobuf";
-import { type Timestamp, timestampFromDate } from "@bufbuild/protobuf/wkt";
+import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Client } from "@connectrpc/connect";
 import type { ContainerRecord, LogLine, LogOptions, TaskContainers, TaskIdentity } from "../../../core/engine/mod.ts";
 import { withSignal } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { Condition } from "../../../lib/base/condition.ts";
 import { hasCode, messageOf } from "../../../lib/base/errors.ts";
-import { formatNanoTime } from "../../../lib/base/go-time.ts";
+import { formatNanoTime, parseNanoTime } from "../../../lib/base/go-time.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import {
   type LogBroker,
@@ -214,7 +214,7 @@ async function* messages(
       for (const line of lines) {
         yield create(LogMessageSchema, {
           context,
-          timestamp: timestampOf(line.time),
+          timestamp: parseNanoTime(line.time),
           stream: line.stream === "stderr" ? LogStream.STDERR : LogStream.STDOUT,
           data: line.data,
           attrs: Object.entries(line.attributes).map(([key, value]) => ({ key, value })),
@@ -292,11 +292,4 @@ export function logOptions(options: LogSubscriptionOptions | undefined): LogOpti
     since: options?.since === undefined ? undefined : formatNanoTime(options.since),
     until: undefined,
   };
-}
-
-/** Parses an RFC 3339 time with nanoseconds, which `Date` does not have. */
-function timestampOf(time: string): Pick<Timestamp, "seconds" | "nanos"> {
-  const fraction = /\.(\d{1,9})/.exec(time)?.[1] ?? "0";
-  const seconds = BigInt(Math.floor(Date.parse(time.replace(/\.\d+/, "")) / 1000));
-  return { seconds, nanos: Number(fraction.padEnd(9, "0")) };
 }
