@@ -117,9 +117,10 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
 
   if (given.has("backup")) await backUpStack(stack.name, signal);
   const origin = { ...options.origin, by: operatorName() };
-  const release = { content: deploy.releaseContentOf(whole, deployment), origin, isRollback };
   const settings = { timeoutMs: timeoutMsOf(given), shouldRollBack: !given.has("no-rollback") };
   const networks = { api, updates: deploy.planNetworkUpdates(deployment), timeoutMs: settings.timeoutMs, report };
+  const leavingSubnets = networks.updates.flatMap((update) => update.leavingSubnets);
+  const release = { content: deploy.releaseContentOf(whole, deployment), origin, isRollback, leavingSubnets };
   const confirm = async () => {
     await deploy.checkFoldersArrived(api, { stack, swarm, isRollback, overwrite: given.values("overwrite") });
     await beginSubnetRemovals(networks);

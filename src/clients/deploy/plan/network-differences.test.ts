@@ -35,9 +35,19 @@ for (const { what, earlier, present, file, added, leaving } of subnetCases) {
 
 test("an interrupted move is finished by the same file, and taken back by the earlier one", () => {
   const present = inSwarm(network([a, b]));
-  const interrupted = release(network([b]), false);
+  const interrupted = { ...release(network([b]), false), leavingSubnets: [a] };
   assert.deepEqual(compareNetwork(network([b]), present, [release(network([])), interrupted]).leavingSubnets, [a]);
   assert.deepEqual(compareNetwork(network([a]), present, [release(network([a])), interrupted]).leavingSubnets, [b]);
+});
+
+test("a failed release that names the chosen subnet does not make the next one remove the others", () => {
+  const releases = [release(network([])), { ...release(network([a]), false), leavingSubnets: [] }];
+  assert.deepEqual(compareNetwork(network([a]), inSwarm(network([a, b])), releases).fields, []);
+});
+
+test("a subnet that a deployed release has removed stays if an operator adds it again", () => {
+  const releases = [{ ...release(network([b])), leavingSubnets: [a] }];
+  assert.deepEqual(compareNetwork(network([b]), inSwarm(network([a, b])), releases).fields, []);
 });
 
 test("a file takes back what an earlier one has set, except rules, and leaves what an operator has set", () => {

@@ -48,6 +48,7 @@ export interface NetworkSettings {
 export interface EarlierRelease {
   readonly isDeployed: boolean;
   readonly content?: { readonly stack: Pick<Stack, "networks"> } | undefined;
+  readonly leavingSubnets?: readonly string[] | undefined;
 }
 
 export interface NetworkDifference {
@@ -137,18 +138,14 @@ export function compareNetwork(
   found: Network,
   releases: readonly EarlierRelease[],
 ): NetworkDifference {
-  const sinceDeployed = releases.slice(
-    Math.max(
-      0,
-      releases.findLastIndex(({ isDeployed }) => isDeployed),
-    ),
-  );
+  const lastDeployed = releases.findLastIndex(({ isDeployed }) => isDeployed);
+  const sinceDeployed = releases.slice(Math.max(0, lastDeployed));
   const earlier = sinceDeployed.flatMap(
     ({ content }) => content?.stack.networks.filter(({ Name }) => Name === wanted.Name) ?? [],
   );
-  const isUnfinished = releases.at(-1)?.isDeployed === false;
+  const unfinished = sinceDeployed.flatMap(({ isDeployed, leavingSubnets = [] }) => (isDeployed ? [] : leavingSubnets));
 
-  const subnets = compareSubnets(wanted, found, { earlier, isUnfinished });
+  const subnets = compareSubnets(wanted, found, { earlier, unfinished });
   const parts = Object.entries({
     IPAM: subnets,
     MTU: compareMtu(wanted, found, earlier),
@@ -165,18 +162,19 @@ export function compareNetwork(
 
 type Part = Pick<NetworkDifference, "inPlace" | "undo">;
 
+/** @param history `unfinished` has the subnets that failed or interrupted releases were to remove. */
 function compareSubnets(
   wanted: StackNetwork,
   found: Network,
-  { earlier, isUnfinished }: { readonly earlier: readonly StackNetwork[]; readonly isUnfinished: boolean },
+  { earlier, unfinished }: { readonly earlier: readonly StackNetwork[]; readonly unfinished: readonly string[] },
 ): (Part & Pick<NetworkDifference, "leavingSubnets">) | undefined {
   const [named, present] = [ipv4SubnetsOf(wanted), ipv4SubnetsOf(found)];
   if (named.length === 0) return undefined;
 
   const added = named.filter((subnet) => !present.includes(subnet));
   // A file that names subnets for the first time replaces those that the daemon has chosen.
-  const replacesAll = ipv4SubnetsOf(earlier[0]).length === 0 && (added.length > 0 || isUnfinished);
-  const replaced = replacesAll ? present : earlier.flatMap(ipv4SubnetsOf);
+  const replacesAll = ipv4SubnetsOf(earlier[0]).length === 0 && added.length > 0;
+  const replaced = replacesAll ? present : [...earlier.flatMap(ipv4SubnetsOf), ...unfinished];
   const leavingSubnets = present.filter((subnet) => replaced.includes(subnet) && !named.includes(subnet));
   if (added.length + leavingSubnets.length === 0) return undefined;
 

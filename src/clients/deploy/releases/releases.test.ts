@@ -64,6 +64,14 @@ test("a stored release plans the same as its project", () => {
   assert.deepEqual(plan(restored(record(project("2"), 1))), []);
 });
 
+test("a release stores the subnets that it removes", () => {
+  const content = history("+")[0]?.content;
+  assert.ok(content);
+  const record = { number: 2, origin: { by: "", commit: "", note: "" }, leavingSubnets: ["10.1.0.0/24"] };
+  const [stored] = releasesIn([{ ID: "2", Spec: encodeRelease(content, record) }], content.stack.name);
+  assert.deepEqual(stored?.leavingSubnets, record.leavingSubnets);
+});
+
 test("a release of one service has the others of the release before, and names the built images", () => {
   const partial = record(project("2"), 2, { earlier: [record(project("1"), 1)], only: "web" });
   assert.deepEqual(

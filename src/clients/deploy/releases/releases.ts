@@ -60,6 +60,7 @@ const recordSchema = z.object({
   version: z.literal(1),
   origin: originSchema,
   baseline: z.custom<Baseline>((value) => servicesSchema.safeParse(value).success).optional(),
+  leavingSubnets: z.array(z.string()).optional(),
   content: z.custom<ReleaseContent>((value) => contentSchema.safeParse(value).success),
 });
 
@@ -75,6 +76,8 @@ export interface Release {
   /** Clients up to 0.5.0 store neither. */
   readonly baseline?: Baseline | undefined;
   readonly progress?: ReleaseProgress | undefined;
+  /** The subnets that it removes from the stack's networks once it has passed its checks. */
+  readonly leavingSubnets?: readonly string[] | undefined;
   /** When the failed releases that it follows have served. */
   readonly failingPeriod?: Period | undefined;
 }
@@ -86,12 +89,13 @@ export function releasesIn(configs: readonly StoredFile[], stack: string): reado
       const state = parseReleaseLabels(Labels ?? {});
       if (getOwn(Labels, stackLabel) !== stack || state === undefined) return [];
       const record = recordSchema.safeParse(decodeRelease(Buffer.from(Data, "base64"), maxRecordBytes)).data;
-      const { origin = { by: "", commit: "", note: "unreadable" }, content, baseline } = record ?? {};
+      const { origin = { by: "", commit: "", note: "unreadable" }, content, baseline, leavingSubnets } = record ?? {};
       return {
         id,
         createdAt,
         ...state,
         origin,
+        leavingSubnets,
         content: content && { ...content, stack: withMigratedLabels(content.stack) },
         baseline: baseline && withMigratedLabels(baseline),
         progress: baseline && parseReleaseProgress(Labels ?? {}),
@@ -128,12 +132,12 @@ export function summarizeReleases(releases: readonly Release[]) {
 /** The spec of the config that stores a release. */
 export function encodeRelease(
   content: ReleaseContent,
-  record: Pick<Release, "number" | "origin" | "baseline" | "progress"> & {
+  record: Pick<Release, "number" | "origin" | "baseline" | "progress" | "leavingSubnets"> & {
     readonly isRollback?: boolean;
     readonly failingSinceMs?: number | undefined;
   },
 ): StoredFile["Spec"] {
-  const { number, origin, baseline, progress, isRollback, failingSinceMs } = record;
+  const { number, origin, baseline, progress, leavingSubnets, isRollback, failingSinceMs } = record;
   const { name, services } = content.stack;
   const local = content.images.filter(([, { platform }]) => platform !== undefined);
   const built = local.filter(([service]) => services.find((one) => one.name === service)?.image.source === "build");
@@ -163,7 +167,7 @@ export function encodeRelease(
       ...(failingSinceMs !== undefined && { [releaseLabels.failingSince]: String(failingSinceMs) }),
       ...(progress && { [releaseLabels.progress]: JSON.stringify(progress) }),
     },
-    Data: gzipSync(JSON.stringify({ version: 1, origin, content, baseline })).toString("base64"),
+    Data: gzipSync(JSON.stringify({ version: 1, origin, content, baseline, leavingSubnets })).toString("base64"),
   };
 }
 

@@ -6,7 +6,13 @@ import { visible } from "../../../lib/base/foreign-text.ts";
 import { hasSucceeded } from "../../../lib/release-records/mod.ts";
 import { watchChanges } from "../observe/watch.ts";
 import { beginRelease } from "../releases/record-release.ts";
-import { failingSinceMsOf, isSameContent, type Origin, type ReleaseContent, releasesIn } from "../releases/releases.ts";
+import {
+  failingSinceMsOf,
+  isSameContent,
+  type Release,
+  type ReleaseContent,
+  releasesIn,
+} from "../releases/releases.ts";
 import { servicePrefix } from "../stack/model.ts";
 import { type PlannedDeployment, planSteps } from "./begin.ts";
 import { describeChangedFolders, removeUnusedFiles } from "./clean-up.ts";
@@ -22,7 +28,10 @@ import { apply, createObjects, releasePorts, removeFirstConstraints, undo } from
 interface RollOutOptions extends PlannedDeployment, WaitOptions {
   readonly shouldRollBack: boolean;
   /** Without this, nothing is recorded, and routes and other services are not checked. */
-  readonly release?: { readonly content: ReleaseContent; readonly origin: Origin; readonly isRollback?: boolean };
+  readonly release?: Pick<Release, "origin" | "leavingSubnets"> & {
+    readonly content: ReleaseContent;
+    readonly isRollback?: boolean;
+  };
   /** Throws if the release is not complete although its services run. */
   readonly confirm?: () => Promise<void>;
   readonly clock?: Clock;
