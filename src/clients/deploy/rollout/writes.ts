@@ -1,6 +1,7 @@
 // Makes the changes that a rollout's machine asks for, and notes them in the release.
 
 import { messageOf } from "../../../lib/base/errors.ts";
+import { leaderMayDropAdoptedVolumes } from "../../../lib/base/weft-0.9/adopted-volumes.ts";
 import type { ReleaseProgress } from "../../../lib/release-records/mod.ts";
 import { withOverwrite } from "../folders/folder-users.ts";
 import { differences } from "../observe/differences.ts";
@@ -60,11 +61,11 @@ export async function apply(
   }
   // The leader goes back one service at a time, which must neither run a job nor take data from another service.
   const canGoBack = !isJob(after) && !isOneShot && !baseline.handovers.some(({ from }) => from === name);
-  // The first write becomes the previous spec, so that a rollback keeps adopted volumes, and skips an interrupted release.
+  // The first write becomes the previous spec, so that a rollback skips an interrupted release.
   const deployed = findService(seen.state, name)?.Spec;
   const previous = before && withProtectionOf(deployed, before);
   const differs = previous && differences(previous, deployed ?? previous).length > 0;
-  const needsPrevious = differs && (!isContinued || (canGoBack && !holdsUnsharedData(after)));
+  const needsPrevious = differs && (isContinued ? canGoBack && !holdsUnsharedData(after) : leaderMayDropAdoptedVolumes);
   const constraints = project.services.find(({ spec }) => spec.Name === name)?.firstConstraints;
   const keeping = withKeptPorts(after, deployed, project);
   const spec = withOverwrite(constraints ? withConstraints(keeping, constraints) : keeping, project.overwritingImages);
