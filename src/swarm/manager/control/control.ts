@@ -289,7 +289,7 @@ export class Control {
         const text = `network ${id} (${name}) is a swarm predefined network and cannot be removed`;
         throw new ConnectError(text, Code.FailedPrecondition);
       }
-      refuseUsed(draft, network, this.#features);
+      refuseUsed(draft, network);
       draft.delete("network", id);
       this.#complete(draft, { kind: "network", id, before: network, after: undefined });
       const rules = resourceId(networkRulesKind.name, id);

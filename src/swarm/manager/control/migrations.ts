@@ -1,6 +1,9 @@
+import { create } from "@bufbuild/protobuf";
 import type { LeaderVerdict } from "../../../lib/problems/mod.ts";
+import { AnnotationsSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { Features } from "../../shared/feature.ts";
 import type { SwarmMigration } from "../../shared/state/migrations.ts";
+import { featureAttachmentAnnotations, isFeatureAttachment } from "../../shared/state/tasks.ts";
 import { keptVolumesMigration } from "./kept-volumes-migration.ts";
 import { labelMigration } from "./label-migration.ts";
 import { yearsMigration } from "./years-migration.ts";
@@ -36,6 +39,28 @@ function verdictIn(message: string): LeaderVerdict | undefined {
   return message.startsWith("blue-green update rolled back") ? "rolled-back" : undefined;
 }
 
+/** Up to 0.2.0, the attachments of peers had no annotations, and only their feature knew them. */
+function featureAttachments(features: Features): SwarmMigration {
+  return {
+    name: "feature-attachments",
+    plan: (view) =>
+      view.list("task").flatMap((task) => {
+        const { spec, nodeId } = task;
+        if (spec?.runtime.case !== "attachment" || isFeatureAttachment(task)) return [];
+        const request = {
+          nodeId,
+          containerId: spec.runtime.value.containerId,
+          networkId: spec.networks[0]?.target ?? "",
+        };
+        if (!features.some((feature) => feature.ownsAttachment?.(view, request))) return [];
+        return {
+          kind: "task",
+          object: { ...task, annotations: create(AnnotationsSchema, featureAttachmentAnnotations) },
+        };
+      }),
+  };
+}
+
 /** A new one goes at the end. */
 const ownMigrations: readonly SwarmMigration[] = [
   nodeVersions,
@@ -47,5 +72,5 @@ const ownMigrations: readonly SwarmMigration[] = [
 
 /** The migrations of the swarm's objects in their order: the swarm's own, and then those of its features. */
 export function swarmMigrations(features: Features): readonly SwarmMigration[] {
-  return [...ownMigrations, ...features.flatMap(({ migrations = [] }) => migrations)];
+  return [...ownMigrations, featureAttachments(features), ...features.flatMap(({ migrations = [] }) => migrations)];
 }

@@ -14,7 +14,7 @@ async function openSwarm(): Promise<Swarm> {
 function checkRemoval({ objects }: Swarm): Promise<void> {
   const network = objects.get("network", "net");
   assert.ok(network !== undefined);
-  return objects.write((draft) => refuseUsed(draft, network, []));
+  return objects.write((draft) => refuseUsed(draft, network));
 }
 
 test("a network can be removed right after its service, before its tasks are shut down", async () => {

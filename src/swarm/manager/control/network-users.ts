@@ -3,14 +3,13 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import type { Network, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import type { Features } from "../../shared/feature.ts";
 import { networkClaim } from "../../shared/state/claims.ts";
 import type { Draft } from "../../shared/state/objects.ts";
 import { needsIngress } from "../../shared/state/ports.ts";
 import { isFeatureAttachment, isIngress, isLive } from "../../shared/state/tasks.ts";
 
 /** @throws {ConnectError} naming the service or task that uses the network. */
-export function refuseUsed(draft: Draft, network: Network, features: Features): void {
+export function refuseUsed(draft: Draft, network: Network): void {
   const { id } = network;
   if (isIngress(network)) {
     const service = draft.list("service").find(({ spec }) => needsIngress(spec?.endpoint));
@@ -23,25 +22,16 @@ export function refuseUsed(draft: Draft, network: Network, features: Features): 
   if (service !== undefined) {
     throw new ConnectError(`network ${id} is in use by service ${service.id}`, Code.FailedPrecondition);
   }
-  const task = draft.tasksOf("network", id).find((one) => keepsNetwork(draft, one, { networkId: id, features }));
+  const task = draft.tasksOf("network", id).find((one) => keepsNetwork(draft, one));
   if (task !== undefined) {
     throw new ConnectError(`network ${id} is in use by task ${task.id}`, Code.FailedPrecondition);
   }
 }
 
 /** Whether the task prevents the removal of its network. One that will end by itself does not. */
-function keepsNetwork(
-  draft: Draft,
-  task: Task,
-  { networkId, features }: { readonly networkId: string; readonly features: Features },
-): boolean {
+function keepsNetwork(draft: Draft, task: Task): boolean {
   if (!isLive(task) || task.desiredState > TaskState.COMPLETE) return false;
   // The orchestrator stops the tasks of a removed service in a later write.
   if (task.serviceId !== "") return draft.get("service", task.serviceId) !== undefined;
-  if (isFeatureAttachment(task)) return false;
-  if (task.spec?.runtime.case !== "attachment") return true;
-
-  // Before 0.3.0, the attachments of peers had no annotations.
-  const attachment = { nodeId: task.nodeId, containerId: task.spec.runtime.value.containerId, networkId };
-  return !features.some((feature) => feature.ownsAttachment?.(draft, attachment));
+  return !isFeatureAttachment(task);
 }
