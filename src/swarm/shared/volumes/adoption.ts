@@ -4,8 +4,8 @@ import { posix } from "node:path";
 import { marksImageVolume } from "../../../lib/base/labels/generated.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { type Mount, Mount_Type } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { volumesLabel } from "./mounts.ts";
 
-const label = "weft.volumes";
 const anonymousName = /[0-9a-f]{64}/;
 
 /** The earlier spec with the volumes that `adopter` has adopted, and with the settings that keep them. */
@@ -20,11 +20,14 @@ export function withAdoptedVolumes(earlier: ServiceSpec, adopter: ServiceSpec): 
 
   const paths = new Set(adopted.map(pathOf));
   const mounts = [...container.mounts.filter((mount) => !paths.has(pathOf(mount))), ...adopted];
-  const { [label]: _earlierUse, ...labels } = annotations?.labels ?? {};
-  const use = adopter.annotations?.labels[label];
+  const { [volumesLabel]: _earlierUse, ...labels } = annotations?.labels ?? {};
+  const use = adopter.annotations?.labels[volumesLabel];
   return {
     ...earlier,
-    annotations: annotations && { ...annotations, labels: use === undefined ? labels : { ...labels, [label]: use } },
+    annotations: annotations && {
+      ...annotations,
+      labels: use === undefined ? labels : { ...labels, [volumesLabel]: use },
+    },
     task: { ...task, runtime: { case: "container", value: { ...container, mounts } } },
     update: earlier.update && { ...earlier.update, order: adopter.update?.order ?? earlier.update.order },
     rollback: earlier.rollback && { ...earlier.rollback, order: adopter.rollback?.order ?? earlier.rollback.order },

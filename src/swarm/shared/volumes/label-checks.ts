@@ -17,15 +17,15 @@ import {
   slotCountOf,
   stableName,
   startsFirst,
+  volumesLabel,
 } from "./mounts.ts";
 
-const label = "weft.volumes";
 const backupLabels = labelNamesOf("service").filter((name) => name.startsWith("weft.backup"));
 
 /** @throws {EngineError} `invalid` if the service's label asks for what cannot be enforced. */
 export function checkVolumesLabel(spec: ServiceSpec): void {
   if (!hasKeepLabel(spec)) return;
-  const refuse = (reason: string) => new EngineError("invalid", `label ${label}: ${reason}`);
+  const refuse = (reason: string) => new EngineError("invalid", `label ${volumesLabel}: ${reason}`);
   const tasks = exampleTasks(spec);
   for (const { source } of localMountsOf(spec, spec.task)) {
     const cannot = `cannot keep volume ${JSON.stringify(source)}`;
@@ -36,7 +36,7 @@ export function checkVolumesLabel(spec: ServiceSpec): void {
     const expected = isShared(source, { spec, task: exampleTask(spec) }) ? 1 : names.length;
     if (new Set(names).size !== expected) {
       const own = JSON.stringify(`${source}-{{.Task.Slot}}`);
-      const share = `if they may all write to one, as with uploads, set ${label}=share`;
+      const share = `if they may all write to one, as with uploads, set ${volumesLabel}=share`;
       throw refuse(`${cannot} for ${slotCountOf(spec)} replicas: give each its own, such as ${own}; ${share}`);
     }
   }
@@ -46,20 +46,25 @@ export function checkVolumesLabel(spec: ServiceSpec): void {
 export function serviceVolumeWarnings(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined) return [];
   const labels = spec.annotations?.labels;
-  const misplaced = unadoptedLabelWarnings(spec, [label, "weft.volumes.group", "weft.at-most-one", ...backupLabels]);
+  const misplaced = unadoptedLabelWarnings(spec, [
+    volumesLabel,
+    "weft.volumes.group",
+    "weft.at-most-one",
+    ...backupLabels,
+  ]);
   // `weft deploy` would have set the label that counts.
   const isListIgnored =
     keepsVolumes(spec) && !hasKeepLabel(spec) && readLabel(labels, "weft.volumes.shared") !== undefined;
-  const ignored = isListIgnored ? [`label weft.volumes.shared is only for weft deploy: set ${label}=share`] : [];
+  const ignored = isListIgnored ? [`label weft.volumes.shared is only for weft deploy: set ${volumesLabel}=share`] : [];
   return [...misplaced, ...ignored, ...(hasKeepLabel(spec) ? keepWarnings(spec) : startFirstWarnings(spec))];
 }
 
 function keepWarnings(spec: ServiceSpec): readonly string[] {
-  if (slotCountOf(spec) === undefined) return [`label ${label} has no effect on a global service`];
+  if (slotCountOf(spec) === undefined) return [`label ${volumesLabel} has no effect on a global service`];
   if (keptVolumesOf(spec).length > 0) return [];
   const hint = "; for data in a bind mount or share, use weft.at-most-one=true";
   return [
-    `label ${label} has no effect: the service has no local volume with a name${runsAtMostOne(spec.annotations) ? "" : hint}`,
+    `label ${volumesLabel} has no effect: the service has no local volume with a name${runsAtMostOne(spec.annotations) ? "" : hint}`,
   ];
 }
 
@@ -67,7 +72,7 @@ function startFirstWarnings(spec: ServiceSpec): readonly string[] {
   if (!startsFirst(spec) || runsAtMostOne(spec.annotations)) return [];
   const task = exampleTask(spec);
   const bound = boundVolumesOf(spec, task);
-  const reason = `which damages most databases: use stop-first, or the label ${label}=keep`;
+  const reason = `which damages most databases: use stop-first, or the label ${volumesLabel}=keep`;
   return localMountsOf(spec, spec.task)
     .filter(({ source, readonly }) => !readonly && bound.includes(stableName(source, task) ?? ""))
     .map(({ source }) => `with start-first two tasks write to volume "${source}" during an update, ${reason}`);

@@ -9,7 +9,7 @@ import { type ServiceSpec, type TaskSpec, TaskSpecSchema } from "../../../lib/wi
 import { type Mount, Mount_Type, UpdateConfig_UpdateOrder } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { slotScope } from "../templates/task-scope.ts";
 
-const label = "weft.volumes";
+export const volumesLabel = "weft.volumes";
 /** For how many slots the name of a kept volume is tried. */
 const maxCheckedSlots = 100;
 
@@ -40,17 +40,17 @@ function isLocal({ type, source, volumeOptions }: Mount, spec: ServiceSpec | und
 
 /** False for a global service, and for one whose volumes are only caches. */
 export function mayKeepVolumes(spec: ServiceSpec | undefined): boolean {
-  return slotCountOf(spec) !== undefined && readLabel(spec?.annotations?.labels, label) !== "ignore";
+  return slotCountOf(spec) !== undefined && readLabel(spec?.annotations?.labels, volumesLabel) !== "ignore";
 }
 
 /** Whether the user wants all local volumes kept, and settings refused that stand against that. */
 export function hasKeepLabel(spec: ServiceSpec | undefined): boolean {
-  return readLabel(spec?.annotations?.labels, label) === "keep" || sharesVolumes(spec);
+  return readLabel(spec?.annotations?.labels, volumesLabel) === "keep" || sharesVolumes(spec);
 }
 
 /** Whether the service keeps its volumes, and several of its tasks may use one at once. */
 export function sharesVolumes(spec: ServiceSpec | undefined): boolean {
-  return readLabel(spec?.annotations?.labels, label) === "share";
+  return readLabel(spec?.annotations?.labels, volumesLabel) === "share";
 }
 
 /** The task's volumes by their names after templates, except those whose names depend on its id or node. */
