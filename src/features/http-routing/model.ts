@@ -103,13 +103,6 @@ export function namesCovering(host: string): readonly string[] {
   return [...new Set([host, host.replace(/^[^.]+/, "*"), anyHost])];
 }
 
-/** Whether a request's host name can be in both lists. */
-export function shareHost(one: readonly string[], other: readonly string[]): boolean {
-  const isCovered = (hosts: readonly string[], by: ReadonlySet<string>) =>
-    hosts.some((host) => namesCovering(host).some((name) => by.has(name)));
-  return isCovered(one, new Set(other)) || isCovered(other, new Set(one));
-}
-
 /** The key of a route: `host/` or `host/path/`. Of all routes that a request begins with, the longest wins. */
 export function routeOf(host: string, path: string): string {
   return path === "/" ? `${host}/` : `${host}${path}/`;

@@ -10,8 +10,6 @@ type TableName = Pick<NftTable, "family" | "name">;
 
 /** linux/netfilter/nf_tables.h */
 const NFT_MSG_GETTABLE = (10 << 8) | 1;
-const NFT_MSG_DELTABLE = (10 << 8) | 2;
-const NFNL_SUBSYS_NFTABLES = 10;
 const NFT_MSG_GETCHAIN = (10 << 8) | 4;
 const NFT_MSG_GETRULE = (10 << 8) | 7;
 const NFTA_TABLE = { NAME: 1, USERDATA: 6, OWNER: 7 } as const;
@@ -46,11 +44,6 @@ export function ownedTables(socket: NetlinkSocket): readonly (TableName & { read
           : { family, name, port: Buffer.from(owner).readUInt32BE() };
       }),
   );
-}
-
-export function deleteTable(socket: NetlinkSocket, table: TableName): void {
-  const message = request(NFT_MSG_DELTABLE, table, flags.acknowledge);
-  socket.batch(`delete table ${table.family} ${table.name}`, NFNL_SUBSYS_NFTABLES, [message]);
 }
 
 export function hasChain(socket: NetlinkSocket, table: TableName, chain: string): boolean {
