@@ -20,7 +20,8 @@ export function sharesGossipPort({ outerPort }: Pick<Directory, "outerPort">): b
 }
 
 export function sharedPortTable({ port }: Pick<Directory, "port">): NftTable {
-  const isForDevice = `udp dport ${gossipPort} @th,64,32 { ${firstWords.map((one) => `0x${one.toString(16)}`).join(", ")} }`;
+  const words = firstWords.map((one) => `0x${one.toString(16)}`);
+  const isForDevice = `udp dport ${gossipPort} @th,64,32 { ${words.join(", ")} }`;
   const body = nftLines([
     // A node that has called the device's own port is answered from there.
     baseChain(nftTables.sharedPort, "leaving", [

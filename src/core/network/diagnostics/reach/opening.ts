@@ -29,7 +29,8 @@ export async function nftOpening(name: ForeignChainName, rule: string, etc = "/e
     if (!definesChain(await withIncludes(text, etc), name)) continue;
 
     const append = text.endsWith("\n") ? "echo" : "printf '\\n%s\\n'";
-    return { command: `${command}; ${append} ${shell`${statement} >>${path}`}`, isSaved: true };
+    const toFile = shell`${statement} >>${path}`;
+    return { command: `${command}; ${append} ${toFile}`, isSaved: true };
   }
   return { command, isSaved: false };
 }
@@ -45,7 +46,8 @@ export async function iptablesOpening(program: string, rule: string, etc = "/etc
     if (!/^\*filter$/m.test(await read(path))) continue;
 
     const script = `/^\\*filter/,/^COMMIT/ s/^COMMIT/${rule}\\n&/`;
-    return { command: `${command}; ${shell`sed -i --follow-symlinks ${script} ${path}`}`, isSaved: true };
+    const save = shell`sed -i --follow-symlinks ${script} ${path}`;
+    return { command: `${command}; ${save}`, isSaved: true };
   }
   return { command, isSaved: false };
 }

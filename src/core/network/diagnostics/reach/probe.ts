@@ -274,8 +274,8 @@ const maxNamedPorts = 5;
 function warningsOf({ blocked, outputOpenings }: ProbeResult): readonly string[] {
   const warnings = blocked.slice(0, maxNamedPorts).map(({ port, family, opening }) => {
     const name = port.startsWith(unknownPortName) ? "the port that is chosen at the start" : `port ${port}`;
-    const clients = `${family === undefined ? "" : `IPv${family} `}clients that no rule allows`;
-    return `the host's firewall closes ${name} to ${clients}. To open it to all, run: ${opening}`;
+    const clients = family === undefined ? "clients" : `IPv${family} clients`;
+    return `the host's firewall closes ${name} to ${clients} that no rule allows. To open it to all, run: ${opening}`;
   });
   const others = blocked.slice(maxNamedPorts).map(({ port }) => port);
   if (others.length > 0) warnings.push(`the host's firewall also closes ${others.join(", ")}`);

@@ -46,7 +46,8 @@ export function memberObjects(
   const isAnswer = `@th,${echoDataBit},${secretBytes * 8} 0x${Buffer.from(secret).toString("hex")}`;
   const log = (prefix: string) => `log prefix "${prefix}" group ${memberLogGroup}`;
   // The senders' own guards know no other address of this host.
-  const isToDataPath = `iif != "lo" ${isBehindNat === true ? "meta pkttype host" : `${ip} daddr ${address}`}`;
+  const isToAddress = isBehindNat === true ? "meta pkttype host" : `${ip} daddr ${address}`;
+  const isToDataPath = `iif != "lo" ${isToAddress}`;
   const body = nftLines([
     `set hosts { type ${type}; }`,
     `set sources { type ${type}; }`,
