@@ -6,6 +6,7 @@ import { callDaemon } from "../../src/clients/cli/daemon.ts";
 import { namespacePath } from "../../src/clients/lab/model.ts";
 import type { AddressStatus } from "../../src/server/api/mod.ts";
 import { weft } from "./doctor.ts";
+import { pageOf } from "./gets-through.ts";
 import { command, eventually, type Result, succeeds, type TestLab } from "./lab.ts";
 
 export function weftOn(lab: TestLab, host: number, ...words: readonly string[]): Promise<Result> {
@@ -50,9 +51,8 @@ export function lan({ lab }: Pick<TestLab, "lab">): string {
 }
 
 /** The page at a URL; undefined if there is none within two seconds. */
-export async function pageAt(from: string, url: string, ...options: readonly string[]): Promise<string | undefined> {
-  const { code, stdout } = await inNamespace(from, "curl", "-sSfg", "--noproxy", "*", "-m", "2", ...options, url);
-  return code === 0 ? stdout.trim() : undefined;
+export function pageAt(from: string, url: string, ...options: readonly string[]): Promise<string | undefined> {
+  return pageOf(inNamespace(from, "curl", "-sSfg", "--noproxy", "*", "-m", "2", ...options, url));
 }
 
 export function untilPage(from: string, url: string, wanted: RegExp): Promise<unknown> {

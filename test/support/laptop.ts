@@ -4,6 +4,7 @@ import { namespacePath } from "../../src/clients/lab/model.ts";
 import { plugIn } from "./dockerd.ts";
 import { must } from "./doctor.ts";
 import { inNamespace } from "./edge.ts";
+import { pageOf } from "./gets-through.ts";
 import { command, type Result, type TestLab } from "./lab.ts";
 
 export interface Laptop extends AsyncDisposable {
@@ -59,10 +60,7 @@ export async function openLaptop(lab: TestLab): Promise<Laptop> {
       await writeFile(config, file, { mode: 0o600 });
       await must(wgQuick("up"));
     },
-    async get(url) {
-      const { code, stdout } = await run("curl", "-sSf", "--noproxy", "*", "-m", "4", url);
-      return code === 0 ? stdout.trim() : undefined;
-    },
+    get: (url) => pageOf(run("curl", "-sSf", "--noproxy", "*", "-m", "4", url)),
     async [Symbol.asyncDispose]() {
       await wgQuick("down");
       await command(["ip", "netns", "delete", name]);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { capture } from "../../../support/capture.ts";
 import { between, found, reported } from "../../../support/doctor.ts";
+import { getsThrough } from "../../../support/gets-through.ts";
 import { Internet, publicAddress, publicAddress6 } from "../../../support/internet.ts";
 import { eventually, restart, type TestLab, withLab } from "../../../support/lab.ts";
 import {
@@ -187,7 +188,7 @@ async function behindNat(t: TestContext, { lab, internet, box, join }: World): P
 async function onNarrowWays(t: TestContext, { lab, internet, box, join, remove }: World): Promise<void> {
   await t.test("docker node rm ends a node's tunnels", async () => {
     const address = (await tunnelsOf(lab, 3))?.address ?? "";
-    const reaches = async () => (await lab.inHost(4, "ping", "-c2", "-i0.2", "-W1", address)).code === 0;
+    const reaches = () => getsThrough("ping", lab.inHost(4, "ping", "-c2", "-i0.2", "-W1", address));
     await eventually("host4 reaches host3", reaches);
     await lab.ok(1, "node", "rm", "--force", "host4");
     await eventually("host3 forgets host4", async () => (await tunnelsOf(lab, 3))?.peers.length === 2);

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
 import { found, must, reported, weft } from "../../../support/doctor.ts";
 import { assertRefused, inNamespace, webService, weftOk, weftOn } from "../../../support/edge.ts";
+import { getsThrough } from "../../../support/gets-through.ts";
 import { command, eventually, restart, withLab } from "../../../support/lab.ts";
 import { openLaptop } from "../../../support/laptop.ts";
 
@@ -76,8 +77,12 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
         "{{(index .IPAM.Config 0).Gateway}}",
         "docker_gwbridge",
       );
+      await untilServed("http://10.8.0.50/");
       assert.equal(await laptop.get("http://10.9.0.50/"), undefined);
-      assert.notEqual((await laptop.run("ping", "-c1", "-W1", bridge)).code, 0);
+
+      const pings = (address: string) => getsThrough("ping", laptop.run("ping", "-c1", "-W1", address));
+      await eventually("the gateway answers on the LAN", () => pings(lab.host(2).address));
+      assert.equal(await pings(bridge), false);
       assert.match((await laptop.run("dig", "secret.other.weft")).stdout, /NXDOMAIN/);
     });
 

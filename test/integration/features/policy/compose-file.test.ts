@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { openPlugins } from "../../../support/buildx.ts";
+import { getsThrough } from "../../../support/gets-through.ts";
 import { weft } from "../../../support/http-routing.ts";
 import { eventually, restart, withLab } from "../../../support/lab.ts";
 
@@ -22,8 +23,8 @@ test("a compose project is locked down by its file", { timeout: 600_000 }, async
     const file = `${lab.lab.runDirectory}/compose.yml`;
     const compose = (...args: readonly string[]) =>
       lab.docker(1, "--config", plugins.path, "compose", "-p", "shop", "-f", file, ...args);
-    const gets = async (from: string, to: string) =>
-      (await lab.docker(1, "exec", `shop-${from}-1`, "curl", "-sfm20", `http://${to}/hostname`)).code === 0;
+    const gets = (from: string, to: string) =>
+      getsThrough("curl", lab.docker(1, "exec", `shop-${from}-1`, "curl", "-sfm20", `http://${to}/hostname`));
     await writeFile(file, composeFile);
     assert.equal((await compose("up", "-d")).code, 0);
     await eventually(

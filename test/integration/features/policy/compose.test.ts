@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { parse } from "yaml";
+import { getsThrough } from "../../../support/gets-through.ts";
 import { weft } from "../../../support/http-routing.ts";
 import { command, eventually, restart, succeeds, withLab } from "../../../support/lab.ts";
 
@@ -14,8 +15,10 @@ test("network policy with compose", { timeout: 600_000 }, async (t) => {
     const suggested = `${lab.lab.runDirectory}/rules.yml`;
     const compose = (...args: readonly string[]) =>
       command(["env", `DOCKER_HOST=unix://${lab.host(1).socket}`, "docker-compose", "-p", "shop", "-f", base, ...args]);
-    const gets = async (from: string, to: string) =>
-      (await compose("exec", "-T", from, "curl", "-sf", "-m", "20", `http://${to}/hostname`)).code === 0;
+    const gets = async (from: string, to: string) => {
+      const container = await lab.ok(1, "ps", "-q", "--filter", `label=com.docker.compose.service=${from}`);
+      return await getsThrough("curl", lab.docker(1, "exec", container, "curl", "-sfm20", `http://${to}/hostname`));
+    };
 
     await t.test("an audited network gives labels that lock the project down", async () => {
       const networks = { default: { labels: { "weft.policy": "audit" } } };

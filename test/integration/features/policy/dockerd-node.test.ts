@@ -1,11 +1,13 @@
 // Tests that a dockerd node, which cannot enforce rules, is no way round them.
 
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { test } from "node:test";
 import { plugIn, withDockerd } from "../../../support/dockerd.ts";
 import { image, runs } from "../../../support/dockerd-workers.ts";
+import { getsThrough } from "../../../support/gets-through.ts";
 import { requestFrom, weft } from "../../../support/http-routing.ts";
 import { command, eventually, withLab } from "../../../support/lab.ts";
 
@@ -55,9 +57,13 @@ test("tasks that rules concern stay away from a dockerd node, and its mesh does 
       const base = dirname(worker.dataRoot);
       // dockerd has mounted the namespace in a mount namespace of its own.
       const root = `/proc/${(await readFile(`${base}/pid`, "utf8")).trim()}/root`;
-      const mesh = `--net=${root}${base}/exec/netns/ingress_sbox`;
-      const workerReaches = async () =>
-        (await command(["nsenter", mesh, "curl", "-sf", "-m", "2", `http://${address}:8080/hostname`])).code === 0;
+      const mesh = `${root}${base}/exec/netns/ingress_sbox`;
+      const workerReaches = () =>
+        getsThrough(
+          "curl",
+          command(["nsenter", `--net=${mesh}`, "curl", "-sf", "-m", "2", `http://${address}:8080/hostname`]),
+        );
+      await eventually("the worker has its mesh", () => existsSync(mesh));
       await eventually("the worker's mesh reaches db", workerReaches);
 
       const close = ["service", "update", "-d", "--label-add", "weft.allow.from=none", "db"];

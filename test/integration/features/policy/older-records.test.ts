@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
 import { must } from "../../../support/doctor.ts";
+import { getsThrough } from "../../../support/gets-through.ts";
 import { weft } from "../../../support/http-routing.ts";
 import { command, eventually, withLab } from "../../../support/lab.ts";
 
@@ -25,8 +26,8 @@ test("a worker enforces the network rules of its manager's older records", { tim
       const reached: string[] = [];
       for (const network of networks) {
         const target = await lab.ok(2, "inspect", "-f", `{{.NetworkSettings.Networks.${network}.IPAddress}}`, server);
-        const { code } = await lab.docker(2, "exec", client, "curl", "-sf", "-m", "2", `http://${target}/passwd`);
-        if (code === 0) reached.push(network);
+        const probe = lab.docker(2, "exec", client, "curl", "-sf", "-m", "2", `http://${target}/passwd`);
+        if (await getsThrough("curl", probe)) reached.push(network);
       }
       return reached.join();
     };

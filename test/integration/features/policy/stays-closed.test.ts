@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
 import { weft as weftProgram } from "../../../support/doctor.ts";
 import "../../../support/etcd.ts";
+import { getsThrough } from "../../../support/gets-through.ts";
 import { requestFrom, untilProxiesRun, weft as weftOn } from "../../../support/http-routing.ts";
 import { command, eventually, restart, withLab } from "../../../support/lab.ts";
 
@@ -61,7 +62,7 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
         async () => (await lab.ok(number, "ps", "-qf", `name=shop_${service}`)) || undefined,
       );
     const reachesDb = async (service: string) =>
-      (await lab.docker(1, "exec", await taskOf(1, service), "curl", "-sfm20", "http://db/hostname")).code === 0;
+      getsThrough("curl", lab.docker(1, "exec", await taskOf(1, service), "curl", "-sfm20", "http://db/hostname"));
     const callers = async () => ({ api: await reachesDb("api"), web: await reachesDb("web") });
     const tasks = async (service: string) =>
       (await lab.ok(1, "service", "ps", "-q", `shop_${service}`)).split("\n").sort();

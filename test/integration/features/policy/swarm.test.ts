@@ -10,6 +10,7 @@ import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import type { Flow, FlowsReport } from "../../../../src/server/api/mod.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { weft as weftProgram } from "../../../support/doctor.ts";
+import { getsThrough } from "../../../support/gets-through.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
 import { command, eventually, type TestLab, withLab } from "../../../support/lab.ts";
 
@@ -36,8 +37,8 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
     async (lab) => {
       await formSwarm(lab);
       await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "--ipv6", "net");
-      const gets = async (number: number, container: string, url: string, ...options: readonly string[]) =>
-        (await lab.docker(number, "exec", container, "curl", "-sf", "-m", "20", ...options, url)).code === 0;
+      const gets = (number: number, container: string, url: string, ...options: readonly string[]) =>
+        getsThrough("curl", lab.docker(number, "exec", container, "curl", "-sf", "-m", "20", ...options, url));
       const fromOutside = async (url: string, ...options: readonly string[]) =>
         (await requestFrom(lab, url, "x", ...options)).endsWith("200");
       const setLabel = async (service: string, label: string) => {
@@ -65,7 +66,7 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
         lab.ok(2, "inspect", "-f", `{{.NetworkSettings.Networks.${network}.IPAddress}}`, db);
 
       const pingsOverIngress = async () =>
-        (await lab.docker(1, "exec", other, "ping", "-c1", "-W2", await addressOn("ingress"))).code === 0;
+        getsThrough("ping", lab.docker(1, "exec", other, "ping", "-c1", "-W2", await addressOn("ingress")));
 
       await t.test("only the named services and containers reach a service on another host", async () => {
         for (const family of ["-4", "-6"]) {

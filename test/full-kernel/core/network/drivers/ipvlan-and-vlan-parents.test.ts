@@ -6,6 +6,7 @@ import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { startHost } from "../../../../../src/clients/lab/mod.ts";
 import { capture } from "../../../../support/capture.ts";
+import { getsThrough } from "../../../../support/gets-through.ts";
 import { eventually, scaledTimeout, type TestLab, withLab } from "../../../support.ts";
 
 function run(lab: TestLab, name: string, network: string, ...more: readonly string[]): Promise<string> {
@@ -18,7 +19,7 @@ async function reaches(lab: TestLab, from: string, to: string): Promise<boolean>
 
 /** Whether a container cannot reach another one. A response would take no time, so this does not wait long for one. */
 async function isApart(lab: TestLab, from: string, to: string): Promise<boolean> {
-  return (await lab.docker(1, "exec", from, "ping", "-c1", "-W2", to)).code !== 0;
+  return !(await getsThrough("ping", lab.docker(1, "exec", from, "ping", "-c1", "-W2", to)));
 }
 
 async function inHost(lab: TestLab, script: string): Promise<string> {

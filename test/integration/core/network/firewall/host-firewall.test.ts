@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { commandPath } from "../../../../support/built-command.ts";
 import { idle, openProject } from "../../../../support/deploy.ts";
+import { pageOf } from "../../../../support/gets-through.ts";
 import { weft } from "../../../../support/http-routing.ts";
 import { command, eventually, succeeds, withLab } from "../../../../support/lab.ts";
 import { ufwIn } from "../../../../support/ufw.ts";
@@ -23,8 +24,10 @@ test("the host's firewall decides about published ports", async (t) => {
       succeeds(script, () => lab.inHost(1, "bash", "-ec", `${ufwIn(join(directory.path, "host1"))}\n${script}`));
     const outside = ["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`];
     const seenAt = async (target: string, seconds: number) => {
-      const { stdout } = await command([...outside, "curl", "-s", "-m", `${seconds}`, `http://${target}/cgi-bin/who`]);
-      return stdout.trim().replace(/^\[(?:::ffff:)?(.*)\]$/, "$1");
+      const seen = await pageOf(
+        command([...outside, "curl", "-s", "-m", `${seconds}`, `http://${target}/cgi-bin/who`]),
+      );
+      return (seen ?? "").replace(/^\[(?:::ffff:)?(.*)\]$/, "$1");
     };
     const opens = (target: string, source = client) =>
       eventually(`${target} sees ${source}`, async () => (await seenAt(target, 2)) === source);

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { toolboxArchive } from "../../../../../src/clients/lab/mod.ts";
+import { getsThrough, pageOf } from "../../../../support/gets-through.ts";
 import { eventually } from "../../../../support/lab.ts";
 import { addClient, dockerTools, startDockerd, WholeHost } from "../../../../support/whole-host.ts";
 
@@ -33,15 +34,16 @@ for (const variant of ["nft", "legacy"]) {
   describe(`with iptables-${variant}`, () => {
     let host: WholeHost;
 
-    const fetch = async (inside: string, url: string, seconds: number) => {
-      const { code, stdout } = await host.run(`${inside} curl -s -m ${seconds} ${url}`);
-      return code === 0 ? stdout : undefined;
-    };
+    const fetch = (inside: string, url: string, seconds: number) =>
+      pageOf(host.run(`${inside} curl -s -m ${seconds} ${url}`));
     const opens = (url: string) =>
       eventually(`${url} answers`, async () => (await fetch(inClient, url, 2)) !== undefined);
     const isClosed = async (url: string) => assert.equal(await fetch(inClient, url, 1), undefined, `${url} is closed`);
     const answers = (inside: string, url: string, expected: string) =>
-      eventually(`${url} answers ${expected}`, async () => (await fetch(inside, url, 2)) === expected);
+      eventually(`${url} answers ${expected}`, async () => {
+        // The container may not run yet after a restart.
+        return (await host.run(`${inside} curl -s -m 2 ${url}`)).stdout === expected;
+      });
     const hasDropRule = async () => /weft -j DROP/.test(await host.ok("iptables -S FORWARD"));
     const restart = async () => {
       await host.ok(restartEngine);
@@ -122,8 +124,8 @@ for (const variant of ["nft", "legacy"]) {
     });
 
     test("the host forwards between other interfaces what the operator's rules accept, and nothing else", async () => {
-      const ping = async (from: string, to: string) =>
-        (await host.run(`ip netns exec ${from} ping -c1 -W1 ${to}`)).code === 0;
+      const ping = (from: string, to: string) =>
+        getsThrough("ping", host.run(`ip netns exec ${from} ping -c1 -W1 ${to}`));
       assert.equal(await ping("client", "203.0.113.2"), false);
 
       await using _out = await withRule("-A FORWARD -i outside -o lan -j ACCEPT");

@@ -1,6 +1,7 @@
 // Tests by the docker CLI what users see of the source guard, and that a task with NET_ADMIN may flush its own rules.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { getsThrough } from "../../../../support/gets-through.ts";
 import { eventually, restart, succeeds, withLab } from "../../../../support/lab.ts";
 
 test("a host says that it lacks the guard, gets it by a restart, and restores a task's tables", {
@@ -29,7 +30,7 @@ test("a host says that it lacks the guard, gets it by a restart, and restores a 
     const forged = subnet.replace(/\d+\/\d+$/, "200");
     const target = await lab.ok(1, "inspect", "-f", "{{.NetworkSettings.Networks.cloth.IPAddress}}", task);
     await succeeds("ip addr add", () => inside("plain", "ip", "addr", "add", `${forged}/32`, "dev", "eth0"));
-    const canForge = async () => (await inside("plain", "ping", "-c1", "-w2", "-I", forged, target)).code === 0;
+    const canForge = () => getsThrough("ping", inside("plain", "ping", "-c1", "-w2", "-I", forged, target));
     assert.ok(await canForge());
     assert.match((await lab.docker(1, "info")).output, /WARNING: the source guard is off.*CONFIG_NF_TABLES_BRIDGE/);
 

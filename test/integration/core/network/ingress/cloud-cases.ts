@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { weftOn } from "../../../../support/edge.ts";
+import { pageOf } from "../../../../support/gets-through.ts";
 import { eventually, restart, restartWith, succeeds, type TestLab } from "../../../../support/lab.ts";
 
 /** Serves the client's address, a large file, and the size of an upload. */
@@ -30,7 +31,7 @@ export async function testCloudCases(t: TestContext, lab: TestLab): Promise<void
       async () => (await lab.inHost(3, "curl", "-m5", `${at}/cgi-bin/who`)).stdout.trim() === outside,
     );
   const seenAt = async (at: string, from = "plain") =>
-    (await lab.docker(1, "exec", from, "timeout", "5", "wget", "-qO-", `http://${at}/cgi-bin/who`)).stdout.trim();
+    (await pageOf(lab.docker(1, "exec", from, "curl", "-sf", "-m5", `http://${at}/cgi-bin/who`))) ?? "";
   await docker(1, "run -d --name plain -p 9000:80 toolbox sh -c", server("0.0.0.0"));
   for (const name of ["front", "back"]) await docker(1, `network create -d overlay ${name}`);
 

@@ -43,7 +43,7 @@ async function withPlugin(name: string, engine: Engine, body: (plugin: Plugin) =
   const end = () => command(["pkill", "-f", `plugin.mjs --socket ${socket}`]);
   const stop = async () => {
     await end();
-    await eventually("the plugin has ended", async () => (await command(["test", "-e", socket])).code !== 0);
+    await eventually("the plugin has ended", () => !existsSync(socket));
   };
   const quiet = /Activate|GetCapabilities|GetDefaultAddressSpaces|EndpointOperInfo/;
   try {

@@ -69,7 +69,7 @@ test("published ports", async (t) => {
       ]) {
         assert.equal(await get(lab, `http://${url}/hostname`), "ok", url);
       }
-      assert.notEqual(await get(lab, `http://${lab.host(1).address}:18081/hostname`), "ok", "on loopback alone");
+      assert.equal(await get(lab, `http://${lab.host(1).address}:18081/hostname`), "curl 7", "on loopback alone");
       await lab.ok(1, "stop", "-t", "0", "forms");
       assert.equal(await lab.ok(1, "port", "forms"), "");
       assert.equal(await lab.ok(1, "inspect", "-f", "{{json .NetworkSettings.Ports}}", "forms"), "{}");

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startHost } from "../../../../../../src/clients/lab/mod.ts";
+import { getsThrough } from "../../../../../support/gets-through.ts";
 import { command, eventually, type TestLab, withLab } from "../../../../../support/lab.ts";
 
 async function pidOf(lab: TestLab): Promise<number> {
@@ -167,9 +168,8 @@ test("the default bridge", async (t) => {
             await lab.ok(1, "run", "-d", "--name", `on-${network}`, ...options, "toolbox", "httpd", "-f", "-p", "80");
           }
           const outside = ["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`];
-          const answers = async (address: string, port: number) =>
-            (await command([...outside, "curl", "-s", "-m", "3", "-o", "/dev/null", `http://${address}:${port}/`]))
-              .code === 0;
+          const answers = (address: string, port: number) =>
+            getsThrough("curl", command([...outside, "curl", "-s", "-m", "3", `http://${address}:${port}/`]));
           for (const [address, port] of [
             [daemons, 8080],
             [daemons, 8081],

@@ -8,6 +8,7 @@ import { formSwarm } from "../../../../../support/app-image.ts";
 import { capture } from "../../../../../support/capture.ts";
 import { found, reported } from "../../../../../support/doctor.ts";
 import { inNamespace, lan, taskNamespace, untilPage, webService } from "../../../../../support/edge.ts";
+import { getsThrough } from "../../../../../support/gets-through.ts";
 import { eventually, restart, type TestLab, withLab } from "../../../../../support/lab.ts";
 
 async function ipOn(lab: TestLab, host: number, container: string, network: string): Promise<string> {
@@ -18,8 +19,8 @@ function run(lab: TestLab, host: number, name: string, network: string, ...more:
   return lab.ok(host, "run", "-d", "--name", name, "--network", network, ...more, "toolbox", "sleep", "1000");
 }
 
-async function reaches(lab: TestLab, host: number, from: string, to: string): Promise<boolean> {
-  return (await lab.docker(host, "exec", from, "ping", "-c1", "-W1", to)).code === 0;
+function reaches(lab: TestLab, host: number, from: string, to: string): Promise<boolean> {
+  return getsThrough("ping", lab.docker(host, "exec", from, "ping", "-c1", "-W1", to));
 }
 
 async function inHost(lab: TestLab, host: number, ...words: readonly string[]): Promise<string> {
@@ -383,9 +384,12 @@ async function withConnectedHost(t: TestContext, lab: TestLab): Promise<void> {
     await lab.ok(1, "network", "create", "front");
     const fetch = ["toolbox", "curl", "-sf", "-m", "3", "-o", "/dev/null", `http://${server}/big`];
     const withRule = (rule: string) =>
-      lab.docker(1, "run", "--rm", "--network", "front", "--label", `weft.allow.to=${rule}`, ...fetch);
-    assert.equal((await withRule(`${server}:80`)).code, 0);
-    assert.notEqual((await withRule("none")).code, 0);
+      getsThrough(
+        "curl",
+        lab.docker(1, "run", "--rm", "--network", "front", "--label", `weft.allow.to=${rule}`, ...fetch),
+      );
+    assert.equal(await withRule(`${server}:80`), true);
+    assert.equal(await withRule("none"), false);
 
     await lab.ok(1, "run", "-d", "--name", "site", "--network", "front", "-p", "8080:80", ...serving);
     await eventually("a published port answers the container", async () => {

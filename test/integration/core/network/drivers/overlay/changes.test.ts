@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { callEchoes, serveEchoes } from "../../../../../support/echo-load.ts";
 import { weftOk } from "../../../../../support/edge.ts";
+import { getsThrough } from "../../../../../support/gets-through.ts";
 import { command, eventually, succeeds, type TestLab, withLab } from "../../../../../support/lab.ts";
 
 const words = (line: string) => line.split(" ");
@@ -112,12 +113,12 @@ test("networks change while they serve", async (t) => {
         });
         assert.doesNotMatch(seen, /10\.44\./);
       }
-      const call = "timeout 3 wget -q -O - http://late/cgi-bin/who";
+      const call = "curl -sf -m 3 http://late/cgi-bin/who";
       const seen = await eventually("an old task reaches it", async () => {
         return (await lab.docker(1, "exec", one.id, ...words(call))).stdout || false;
       });
       assert.ok(seen.includes(one.ipv4) || seen.includes(one.ipv6), seen);
-      assert.notEqual((await lab.docker(2, "exec", "box", ...words(call))).code, 0);
+      assert.equal(await getsThrough("curl", lab.docker(2, "exec", "box", ...words(call))), false);
     });
 
     for (const mtu of [1400, 1500]) {

@@ -8,6 +8,7 @@ import { ringOf } from "../../../../../../../src/core/network/drivers/overlay/en
 import { keysAt } from "../../../../../../../src/core/network/drivers/overlay/encryption/testing.ts";
 import { parseIp } from "../../../../../../../src/lib/base/ip.ts";
 import { silentLog } from "../../../../../../../src/lib/base/log.ts";
+import { getsThrough } from "../../../../../../support/gets-through.ts";
 import { Internet, pathOf, runIn } from "../../../../../../surroundings/internet.ts";
 import { places } from "../../../../../../surroundings/places.ts";
 import { command, loadCipher } from "../../../../../support.ts";
@@ -48,7 +49,7 @@ test("encrypted frames pass one-to-one NAT, if the receivers may remove their ch
       await kernel.reconcile(`security/${pair.own}`, objects, t.signal);
     }
     const ping = ["ping", "-c3", "-w10", "-s1396", "10.0.0.2"];
-    const { code, output } = await command(["nsenter", `--net=${pathOf(hosts[0]?.overlay ?? "")}`, ...ping]);
-    assert.equal(code === 0, writesHeaders, output);
+    const probe = command(["nsenter", `--net=${pathOf(hosts[0]?.overlay ?? "")}`, ...ping]);
+    assert.equal(await getsThrough("ping", probe), writesHeaders, (await probe).output);
   }
 });
