@@ -1,4 +1,7 @@
 // A site is two hosts in their places, with the addresses that their user gives.
+
+import { seededRandom, shuffled } from "../../src/lib/base/random.ts";
+import type { Search } from "../../src/lib/base/testing-search.ts";
 import { allPairs, type Row } from "../connectivity/pairwise.ts";
 import { lines } from "./lines.ts";
 import type { PlaceName, Wiring } from "./places.ts";
@@ -51,16 +54,21 @@ const sample: readonly Row<typeof factors>[] = [
   { manager: "public", worker: "public", flags: "all addresses", line: "fast" },
 ];
 
-const rows = process.env["SITES"] === "pairs" ? [...sample, ...allPairs(factors, sample)] : sample;
-
-const working = rows.map(({ manager, worker, flags, line }): Site => {
+function siteOf({ manager, worker, flags, line }: Row<typeof factors>): Site {
   return { manager: { place: manager, flags }, worker: { place: worker, flags }, line };
-});
+}
+
+/** Some of the sites that the fixed ones lack for every two values to occur together. */
+export function furtherSites({ seed, count }: Search): readonly Site[] {
+  return shuffled(allPairs(factors, sample), seededRandom(seed)).slice(0, count).map(siteOf);
+}
+
+const working = sample.map(siteOf);
 
 const ipv6 = { place: "IPv6 only", flags: "all addresses" } as const;
 const publicHost = { place: "public", flags: "advertised" } as const;
 
-export const sites: readonly Site[] = [
+export const fixedSites: readonly Site[] = [
   ...working,
   ...working.slice(0, 2).map((site) => ({ ...site, hasTunnels: true })),
   { manager: ipv6, worker: ipv6 },

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { seededRandom } from "../../../../src/lib/base/random.ts";
+import { seedsOf } from "../../../../src/lib/base/testing-search.ts";
 import { describe, type Outcome, runHistory } from "../../../network-histories/history.ts";
 import { shrink } from "../../../network-histories/shrink.ts";
 import { withWeftSite } from "../../../network-histories/site.ts";
@@ -10,16 +11,16 @@ import { SitePair } from "../../../network-histories/site-pair.ts";
 import { nextStep } from "../../../network-histories/steps/generate.ts";
 import { Dice, type Step } from "../../../network-histories/steps/step.ts";
 
-const firstSeed = Number(process.env["SEED"] ?? 1);
-const histories = Number(process.env["HISTORIES"] ?? 3);
-const maxRuns = Number(process.env["SHRINK"] ?? 20);
+const seeds = seedsOf({ sample: 1, round: 3 });
+/** How often a history with a difference is run again with fewer steps. */
+const maxRuns = 20;
 const stepsEach = 100;
 /** Runs can go side by side if their first seeds end in different digits. */
-const name = `wh${firstSeed % 10}`;
+const name = `wh${(seeds[0] ?? 0) % 10}`;
 
 async function runAll(t: TestContext, sites: SitePair): Promise<void> {
   const outcomes: Outcome[] = [];
-  for (let seed = firstSeed; seed < firstSeed + histories; seed++) {
+  for (const seed of seeds) {
     await t.test(`SEED=${seed}`, async (t) => {
       const dice = new Dice(seededRandom(seed));
       const outcome = await runHistory(await sites.emptied(), (scene, index) =>
@@ -38,7 +39,9 @@ async function runAll(t: TestContext, sites: SitePair): Promise<void> {
   for (const [why, times] of Map.groupBy(used, ({ why }) => why)) t.diagnostic(`after ${times.length} steps: ${why}`);
 }
 
-test("any history of network commands ends as with dockerd 28", { timeout: (histories + 1) * 1_800_000 }, async (t) => {
+test("any history of network commands ends as with dockerd 28", {
+  timeout: (seeds.length + 1) * 1_800_000,
+}, async (t) => {
   await withWeftSite(name, async (ours) => {
     await using sites = new SitePair(ours, `${name}dk`);
     await runAll(t, sites);

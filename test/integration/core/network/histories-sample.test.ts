@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../src/lib/base/random.ts";
+import { searchOf } from "../../../../src/lib/base/testing-search.ts";
 import { must } from "../../../network-histories/engine-api.ts";
 import { noAnswer } from "../../../network-histories/facts.ts";
 import { hostAddresses } from "../../../network-histories/layout.ts";
@@ -18,7 +19,7 @@ import { probedLabels, republish } from "../../../network-histories/steps/servic
 import { Dice } from "../../../network-histories/steps/step.ts";
 import { eventually } from "../../../support/lab.ts";
 
-const seed = Number(process.env["SEED"] ?? 1);
+const { seed, count: stepCount } = searchOf({ sample: 25, round: 100 });
 
 /** Looks until `problemsOf` finds none. Each look waits longer for answers. */
 async function lookUntil(site: Site, problemsOf: (view: View) => readonly string[]): Promise<View> {
@@ -45,10 +46,10 @@ test("the way to a state does not matter", { timeout: 900_000 }, async (t) => {
   await withWeftSite("whsample", async (site) => {
     const manager = site.api(1);
 
-    await t.test(`50 steps of SEED=${seed}, and a restart`, async (t) => {
+    await t.test(`${stepCount} steps of SEED=${seed}, and a restart`, async (t) => {
       const dice = new Dice(seededRandom(seed));
       let view = await look(site, { waitMs: 0 });
-      for (let index = 0; index < 50; index++) {
+      for (let index = 0; index < stepCount; index++) {
         const step = nextStep(view.scene, dice, [...networkKinds, ...containerKinds]);
         t.diagnostic(step.line);
         await step.run(site);

@@ -2,17 +2,20 @@
 // surroundings allow; otherwise the doctor names the cause. With WEFT_ASK_DOCKERD=1, dockerd takes the same steps instead.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { searchOf } from "../../../../src/lib/base/testing-search.ts";
 import { isDockerdAlwaysAsked, referenceVersion } from "../../../support/dockerd-reference.ts";
 import { formatTable, readAnswers, writeAnswers } from "../../../surroundings/answers.ts";
 import { dockerd, weft } from "../../../surroundings/engines.ts";
 import { examine } from "../../../surroundings/examine.ts";
-import { nameOf, sites } from "../../../surroundings/sites.ts";
+import { fixedSites, furtherSites, nameOf } from "../../../surroundings/sites.ts";
 import { runTrial, type Trial } from "../../../surroundings/trial.ts";
 
 /** A check that works takes about a second. */
 const waitMs = { forSuccess: 60_000, forDockerd: 10_000, forFailure: 3000 };
 
-for (const site of sites) {
+const search = searchOf({ sample: 0, round: 4 });
+
+for (const site of search.count === 0 ? fixedSites : furtherSites(search)) {
   const name = nameOf(site);
   if (isDockerdAlwaysAsked) {
     if (site.hasTunnels) continue;

@@ -4,13 +4,14 @@ import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { seededRandom } from "../../../../src/lib/base/random.ts";
 import { shortName } from "../../../../src/lib/base/task-name.ts";
+import { searchOf } from "../../../../src/lib/base/testing-search.ts";
 import type { NetworkView } from "../../../../src/server/api/mod.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { assertRefused, weftOk, weftOn } from "../../../support/edge.ts";
 import { eventually, succeeds, type TestLab, withLab } from "../../../support/lab.ts";
 import { countAccepted, linksIn, mapIn, runIn, tunnelsIn } from "./kernel-tools.ts";
 
-const seed = Number(process.env["WEFT_SEED"] ?? 1);
+const { seed } = searchOf({ sample: 1, round: 1 });
 const server = ["toolbox", "httpd", "-f", "-p", "80"];
 
 const overlayOptions = [
@@ -163,6 +164,7 @@ test("weft network", async (t) => {
       "service",
       "create",
       "-q",
+      "--update-monitor=100ms",
       "--init",
       "--name",
       "site",

@@ -1,9 +1,10 @@
 // Whatever worked during an audit works after `suggest --apply`, also when every task was replaced, moved and scaled, and
-// nothing else does. The oracle is the list of calls that the test has made. SEED=3,4 chooses other stacks.
+// nothing else does. The oracle is the list of calls that the test has made.
 import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { test } from "node:test";
 import type { Kernel } from "../../../../src/core/kernel/mod.ts";
+import { seedsOf } from "../../../../src/lib/base/testing-search.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { weftOk } from "../../../support/edge.ts";
 import { requestFrom } from "../../../support/http-routing.ts";
@@ -12,7 +13,7 @@ import { deploy, openOutside, outsideDns, rulesOf, suggest, untilCompleted } fro
 import { connect, echoes, lookUp, reaches, receives, serve } from "../../../support/policy-world.ts";
 import { type Call, outsideNames, ports, type RandomStack, randomStack } from "../../../support/random-stack.ts";
 
-const seeds = (process.env["SEED"] ?? "1,2").split(",").map(Number);
+const seeds = seedsOf({ sample: 1, round: 2 });
 const portNumbers = ports.map(({ port }) => port);
 /** Outside servers have other addresses after the audit. */
 const outsideServers = (round: 1 | 2) =>

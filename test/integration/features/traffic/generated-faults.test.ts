@@ -3,13 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom, shuffled } from "../../../../src/lib/base/random.ts";
+import { searchOf } from "../../../../src/lib/base/testing-search.ts";
 import type { Finding } from "../../../../src/server/api/mod.ts";
 import { type Expected, faults } from "../../../failing-calls/faults.ts";
 import { type Shop, World } from "../../../failing-calls/world.ts";
 import { withLab } from "../../../support/lab.ts";
 
-const seed = Number(process.env["SEED"] ?? 1);
-const cases = Number(process.env["CASES"] ?? Object.keys(faults).length);
+const { seed, count: cases } = searchOf({ sample: 4, round: Object.keys(faults).length });
+const allowedMisses = Math.floor(cases / 10);
+/** The doctor may miss the slightest faults, so a run that allows no miss has none of them. */
+const shares = { min: allowedMisses === 0 ? 0.1 : 0.01, max: 0.3 };
 const shopsAtOnce = 5;
 const visitsPerSecond = 45;
 /** The manual's limit. */
@@ -81,14 +84,14 @@ test(`nine in ten faults are named within two minutes (seed ${seed})`, {
       const begun: Case[] = [];
       for (const [index, [name, inject]] of round.entries()) {
         const shop = shops[index] as Shop;
-        // From 1 % to 30 %, with as many cases below 5.5 % as above.
-        const share = 0.01 * 30 ** (random.below(1000) / 1000);
+        // The shares are evenly spread on a logarithmic scale.
+        const share = shares.min * (shares.max / shares.min) ** (random.below(1000) / 1000);
         const expected = await inject({ world, shop, share, pick });
         begun.push({ title: `${name} (${(100 * share).toFixed(1)} %)`, shop, expected, startMs: performance.now() });
       }
       missed.push(...(await observe(world, begun, (line) => t.diagnostic(line))));
       for (const shop of shops) await shop.remove();
     }
-    assert.ok(missed.length <= cases / 10, `not named: ${missed.join("; ")}`);
+    assert.ok(missed.length <= allowedMisses, `not named: ${missed.join("; ")}`);
   });
 });

@@ -1,19 +1,22 @@
 // A healthy shop with health checks, scanners, rude clients, a server that always resets, releases and drains has no
-// finding about its calls. `MINUTES=60` runs it for an hour.
+// finding about its calls.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { searchOf } from "../../../../src/lib/base/testing-search.ts";
 import type { CallsReport } from "../../../../src/server/api/mod.ts";
 import { World } from "../../../failing-calls/world.ts";
 import { appImage } from "../../../support/app-image.ts";
 import { withLab } from "../../../support/lab.ts";
 
-const minutes = Number(process.env["MINUTES"] ?? 3);
+/** A case is a release and a drain. */
+const { seed, count: cases } = searchOf({ sample: 1, round: 3 });
 const visitsPerSecond = 9;
-/** The time between two releases or drains. */
+/** Failures must last this long for a finding, so the shop is left alone for as long before and after each case. */
 const pauseMs = 45_000;
+const measuringMs = 15_000;
 
-test(`${minutes} minutes of a healthy shop have no finding`, { timeout: (minutes + 10) * 60_000 }, async (t) => {
+test(`a healthy shop has no finding (seed ${seed})`, { timeout: 600_000 + cases * 180_000 }, async () => {
   await withLab("wcallwell", 3, async (lab) => {
     await using world = await World.open(lab);
     const check = [
@@ -50,35 +53,32 @@ test(`${minutes} minutes of a healthy shop have no finding`, { timeout: (minutes
       await sleep(pauseMs / 2);
       await lab.ok(1, "node", "update", "--availability", "active", node);
     };
-    const changes = [
-      () => release(api),
-      () => drain("host2"),
-      () => release(web),
-      () => release(db),
-      () => drain("host3"),
-    ];
+    const pick = (names: readonly string[], index: number) => names.at((seed - 1 + index) % names.length) ?? "";
 
-    const endMs = performance.now() + minutes * 60_000;
-    const counts = { changes: 0, checks: 0 };
+    let isOver = false;
+    const live = async () => {
+      try {
+        for (let index = 0; index < cases; index++) {
+          await sleep(pauseMs);
+          await release(pick([api, web, db], index));
+          await drain(pick(["host2", "host3"], index));
+        }
+        await sleep(pauseMs - measuringMs);
+        return await world.get<CallsReport>(`/weft/traffic/calls?durationMs=${measuringMs}`);
+      } finally {
+        isOver = true;
+      }
+    };
     const said = new Set<string>();
-    const change = async () => {
-      while (performance.now() + pauseMs < endMs) {
-        await sleep(pauseMs);
-        await changes[counts.changes++ % changes.length]?.();
-      }
-    };
     const examine = async () => {
-      for (; performance.now() < endMs; counts.checks++) {
-        for (const { what, evidence } of await world.findings()) said.add([what, ...evidence].join("; "));
+      do {
         await sleep(5000);
-      }
+        for (const { what, evidence } of await world.findings()) said.add([what, ...evidence].join("; "));
+      } while (!isOver);
     };
-    await Promise.all([change(), examine()]);
-
-    t.diagnostic(`${counts.changes} releases and drains, and ${counts.checks} checks by the doctor`);
+    const [{ calls }] = await Promise.all([live(), examine()]);
     assert.deepEqual([...said], []);
 
-    const { calls } = await world.get<CallsReport>("/weft/traffic/calls?durationMs=15000");
     const between = (from: string, to: string) =>
       calls.filter((call) => call.from.name === from && call.to.name === to);
     assert.ok(
