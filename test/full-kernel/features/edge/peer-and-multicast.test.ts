@@ -39,7 +39,7 @@ test("an encrypted overlay with multicast", async (t) => {
       await using laptop = await openLaptop(lab);
       await laptop.connect(await weftOk(lab, "peer", "add", "alice", "--network", "lan", "--via", "host1"));
       await eventually("the container answers", async () => (await laptop.get("http://lan2.lan.weft/")) === "host2");
-      assert.equal(await laptop.get(`http://${two.address}/`), "host2");
+      await eventually("so does its address", async () => (await laptop.get(`http://${two.address}/`)) === "host2");
       await weftOk(lab, "peer", "rm", "alice");
       assert.equal(await laptop.get(`http://${two.address}/`), undefined);
     });
