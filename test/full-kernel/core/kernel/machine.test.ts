@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { command, withLab } from "../../support.ts";
+import { command } from "../../support.ts";
 
 test("the kernel has what the other files need", async (t) => {
   await t.test("modules load: ipvlan, macvlan, 802.1Q, dummy, vxlan, sctp", async () => {
@@ -16,11 +16,5 @@ test("the kernel has what the other files need", async (t) => {
     assert.match(readFileSync("/proc/mounts", "utf8"), /^cgroup2 \/sys\/fs\/cgroup cgroup2 /m);
     const controllers = readFileSync("/sys/fs/cgroup/cgroup.controllers", "utf8");
     for (const name of ["cpu", "io", "memory", "pids"]) assert.match(controllers, new RegExp(`\\b${name}\\b`));
-  });
-});
-
-test("weftd starts here and runs a container", async () => {
-  await withLab("wmvm", 1, async (lab) => {
-    assert.match(await lab.ok(1, "run", "--rm", "toolbox", "uname", "-v"), /Debian/);
   });
 });

@@ -2,6 +2,8 @@
 // take the port.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { gatewayOf } from "../../../../../src/clients/lab/subnets.ts";
+import { inNamespace, lan } from "../../../../support/edge.ts";
 import { command, eventually, scaledTimeout, withLab } from "../../../support.ts";
 
 /**
@@ -21,7 +23,7 @@ socket.socket(socket.AF_INET, socket.SOCK_STREAM, 132).bind(("0.0.0.0", ${port})
 
 test("a published SCTP port leads to the container", async () => {
   assert.equal((await command(["modprobe", "sctp"])).code, 0);
-  await withLab("wptk", 2, async (lab) => {
+  await withLab("wptk", 1, async (lab) => {
     await lab.ok(1, "run", "-d", "--name", "diameter", "-p", "13868:3868/sctp", "toolbox", "sleep", "10000");
     assert.match(await lab.ok(1, "port", "diameter"), /^3868\/sctp -> 0\.0\.0\.0:13868$/m);
     const pid = await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", "diameter");
@@ -33,8 +35,8 @@ test("a published SCTP port leads to the container", async () => {
         (await command(["cat", "/tmp/sctp.log"])).stdout.includes("listening"),
       );
       const { address } = lab.host(1);
-      const answer = await lab.inHost(2, "python3", "-c", client(address, 13868));
-      assert.equal(answer.stdout.trim(), `hello ${lab.host(2).address}`, answer.output);
+      const answer = await inNamespace(lan(lab), "python3", "-c", client(address, 13868));
+      assert.equal(answer.stdout.trim(), `hello ${gatewayOf(lab.lab.subnet)}`, answer.output);
       const taken = await lab.inHost(1, "python3", "-c", holder(13868));
       assert.match(taken.output, /Address already in use/);
       const second = await lab.docker(1, "run", "-d", "--name", "second", "-p", "13868:1/sctp", "toolbox", "true");

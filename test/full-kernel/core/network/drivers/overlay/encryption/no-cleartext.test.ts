@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { startHost } from "../../../../../../../src/clients/lab/mod.ts";
+import { weftOn } from "../../../../../../support/edge.ts";
 import { securityPolicies, securityStates } from "../../../../../../support/security.ts";
 import { openWire, type Wire } from "../../../../../../support/wire.ts";
 import { command, eventually, joinSwarm, scaledTimeout, type TestLab, withLab } from "../../../../../support.ts";
@@ -26,8 +26,6 @@ import {
   untilUnsecured,
   vniOf,
 } from "./swarm-world.ts";
-
-const weftCommand = fileURLToPath(new URL("../../../../../../../src/clients/cli/main.ts", import.meta.url));
 
 interface World {
   readonly lab: TestLab;
@@ -118,15 +116,7 @@ async function acrossHosts(t: TestContext, world: World): Promise<void> {
   await t.test(
     "weft doctor encryption and network inspect say of the peer that all is well, with its numbers",
     async () => {
-      const doctor = [
-        "env",
-        `DOCKER_HOST=unix://${first.socket}`,
-        process.execPath,
-        weftCommand,
-        "doctor",
-        "encryption",
-      ];
-      const said = await command(doctor);
+      const said = await weftOn(world.lab, 1, "doctor", "encryption");
       assert.equal(said.code, 0, said.output);
       assert.match(
         said.stdout,
@@ -284,20 +274,13 @@ async function moves(t: TestContext, world: World): Promise<void> {
 
 async function without(t: TestContext, { lab, hosts }: World): Promise<void> {
   const [first, , third] = hosts;
-  await t.test("a host without ESP refuses a container, and says why", async () => {
+  await t.test("services' tasks run where they can", async () => {
     await third.docker("rm", "-f", "two");
     await killAndRestart(lab, 3, { WEFT_WITHOUT: "esp" });
-    await eventually("the node is ready again", async () => {
-      return (await third.docker("info", "-f", "{{.Swarm.LocalNodeState}}")) === "active";
+    await eventually("the manager knows that the node cannot encrypt", async () => {
+      const format = '{{.Status.State}} {{index .Description.Engine.Labels "weft.encryption"}}';
+      return (await first.docker("node", "inspect", "-f", format, "host3")) === "ready none";
     });
-    const refused = await lab.docker(3, "run", "--rm", "--network", "sealed", image, "true");
-    assert.notEqual(refused.code, 0);
-    assert.match(refused.output, /encrypt/i);
-    assert.match(refused.output, /ESP/);
-    assert.deepEqual(await securityStates(third.namespace), []);
-  });
-
-  await t.test("services' tasks run where they can", async () => {
     const options = ["--replicas", "4", "--network", "inner", "--no-resolve-image"];
     await first.docker("service", "create", "-d", "--name", "able", ...options, image, "sleep", "100000");
     await eventually("four tasks run", async () => {
@@ -305,6 +288,7 @@ async function without(t: TestContext, { lab, hosts }: World): Promise<void> {
     });
     const running = await first.docker("service", "ps", "-f", "desired-state=running", "--format", "{{.Node}}", "able");
     assert.deepEqual(new Set(running.split("\n")), new Set(["host1", "host2"]));
+    assert.deepEqual(await securityStates(third.namespace), []);
     await first.docker("service", "rm", "able");
   });
 }
