@@ -1,13 +1,18 @@
 // A real Consul or etcd for tests, in any network namespace.
 
 import { spawn } from "node:child_process";
+import { hash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, openSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
+import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { command, eventually, type TestLab, withLab } from "./lab.ts";
 
 const tools = fileURLToPath(new URL("../../.weft/tools", import.meta.url));
+
+/** Each test file has its own, because files with the same name for their labs wait for each other. */
+const labName = `store${hash("sha256", basename(process.argv[1] ?? "")).slice(0, 4)}`;
 
 export type StoreKind = "consul" | "etcd-v2" | "etcd-v3";
 
@@ -101,7 +106,7 @@ export async function withStore(
   const url = `${kind === "consul" ? "consul" : "etcd"}://10.30.10.1:8500`;
   const flags = [`--cluster-store=${url}`, "--cluster-advertise=eth0:2376", ...(options.flags ?? [])];
   await withLab(
-    "clstore",
+    labName,
     count,
     async (lab) => {
       // The hosts start before their store, as after a power cut.

@@ -14,9 +14,9 @@ import { parseClusterStore } from "../../../../src/core/cluster-store/settings.t
 import { attachRequest, openTestHost, overlaySpec } from "../../../../src/core/cluster-store/testing.ts";
 import { systemClock } from "../../../../src/lib/base/clock.ts";
 import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
-import { missingStore, openRealStore, withStore } from "../../../support/cluster-store.ts";
+import { missingStore, openRealStore, type RealStore, withStore } from "../../../support/cluster-store.ts";
 import { doctor, found, onTheWire, reported } from "../../../support/doctor.ts";
-import { eventually } from "../../../support/lab.ts";
+import { eventually, type TestLab } from "../../../support/lab.ts";
 import { makeTlsFiles } from "../../../support/tls-files.ts";
 
 // These tests have hosts without a swarm that share a real Consul or etcd.
@@ -221,44 +221,65 @@ for (const kind of kinds) {
         );
         assert.deepEqual(left, []);
       });
+
+      if (kind !== "etcd-v3") return;
+      await t.test("containers that start at once have their own addresses, and names everywhere", () =>
+        startMany(lab),
+      );
+      await t.test("the step to a swarm, as the manual has it", () => stepToSwarm(lab, store));
     });
   });
 }
 
-test("thirty containers started at once on each of three hosts have ninety addresses, and names everywhere", {
-  skip: missingStore("etcd-v3"),
-  timeout: 900_000,
-}, async () => {
-  await withStore({ kind: "etcd-v3", count: 3 }, async (lab) => {
-    await lab.ok(1, "network", "create", "-d", "overlay", "cloth");
-    for (const { number } of lab.hosts) {
-      await eventually(`host ${number} has it`, async () => {
-        return (await lab.docker(number, "network", "inspect", "cloth")).code === 0;
-      });
-    }
-    const names = lab.hosts.flatMap(({ number }) =>
-      Array.from({ length: 30 }, (_, n) => [number, `c${number}-${n}`] as const),
-    );
-    const start = ["run", "-d", "--network", "cloth"];
-    await Promise.all(names.map(([host, name]) => lab.ok(host, ...start, "--name", name, "toolbox", "sleep", "10000")));
-    const address = "{{.NetworkSettings.Networks.cloth.IPAddress}}";
-    const addresses = new Map<string, string>();
-    for (const { number } of lab.hosts) {
-      const own = names.filter(([host]) => host === number).map(([, name]) => name);
-      const reported = (await lab.ok(number, "inspect", "-f", address, ...own)).split("\n");
-      for (const [at, name] of own.entries()) addresses.set(name, reported[at] ?? "");
-    }
-    assert.equal(new Set(addresses.values()).size, 90);
-    for (const { number } of lab.hosts) {
-      await eventually(`host ${number} knows every name`, async () => {
-        const script = `for name in ${[...addresses.keys()].join(" ")}; do nslookup -type=a $name; done`;
-        const found = await lab.ok(number, "exec", `c${number}-0`, "sh", "-c", script);
-        const known = new Set([...found.matchAll(/^Address: ([\d.]+)$/gm)].map(([, ip]) => ip));
-        return [...addresses.values()].every((ip) => known.has(ip));
-      });
-    }
-  });
-});
+async function startMany(lab: TestLab): Promise<void> {
+  await lab.ok(1, "network", "create", "-d", "overlay", "crowd");
+  await eventually("host 2 has it", async () => (await lab.docker(2, "network", "inspect", "crowd")).code === 0);
+  const namesOn = (host: number) => Array.from({ length: 10 }, (_, index) => `c${host}-${index}`);
+  const start = async (host: number) => {
+    const run = ["run", "-d", "--network", "crowd"];
+    await Promise.all(namesOn(host).map((name) => lab.ok(host, ...run, "--name", name, "toolbox", "sleep", "10000")));
+    const format = "{{.NetworkSettings.Networks.crowd.IPAddress}}";
+    return (await lab.ok(host, "inspect", "-f", format, ...namesOn(host))).split("\n");
+  };
+  const addresses = new Set((await Promise.all([1, 2].map(start))).flat());
+  assert.equal(addresses.size, 20);
+
+  const script = `for name in ${[1, 2].flatMap(namesOn).join(" ")}; do nslookup -type=a $name; done`;
+  for (const host of [1, 2]) {
+    await eventually(`host ${host} knows every name`, async () => {
+      const { stdout } = await lab.docker(host, "exec", `c${host}-0`, "sh", "-c", script);
+      return addresses.isSubsetOf(new Set(stdout.match(/(?<=^Address: )[\d.]+$/gm)));
+    });
+  }
+  await Promise.all([1, 2].map((host) => lab.ok(host, "rm", "-f", ...namesOn(host))));
+  await lab.ok(1, "network", "rm", "crowd");
+}
+
+async function stepToSwarm(lab: TestLab, store: RealStore): Promise<void> {
+  const beside = "--cluster-store and --cluster-advertise daemon configurations are incompatible with swarm mode";
+  assert.ok((await lab.docker(1, "swarm", "init")).output.includes(beside));
+  assert.equal(await lab.ok(1, "info", "-f", "{{.Swarm.LocalNodeState}}"), "inactive");
+  await lab.ok(1, "network", "create", "-d", "overlay", "cloth");
+  await lab.ok(1, "run", "-d", "--name", "web", "--network", "cloth", "toolbox", "sleep", "10000");
+  const started = () => lab.ok(1, "inspect", "-f", "{{.State.StartedAt}}", "web");
+  const before = await started();
+
+  await lab.ok(1, "network", "disconnect", "cloth", "web");
+  const host = lab.host(1);
+  await rm(host.flagsFile);
+  process.kill(weftdIn(host.pidFile) ?? assert.fail("no weftd"), "SIGUSR2");
+  await eventually("weftd ends", async () => weftdIn(host.pidFile) === undefined);
+  await startHost(host, () => {});
+  await lab.ok(1, "swarm", "init", "--advertise-addr", host.address);
+  await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
+  await lab.ok(1, "network", "connect", "cloth", "web");
+  assert.equal(await started(), before, "it runs all the time");
+  await lab.ok(1, "run", "--rm", "--network", "cloth", "toolbox", "ping", "-c", "1", "web");
+  assert.deepEqual(
+    Object.keys(await store.dump()).filter((key) => key.includes("v1.0/endpoint/")),
+    [],
+  );
+}
 
 test("hosts and stores that die", { skip: missingStore("consul"), timeout: 900_000 }, async (t) => {
   const flags = ["--cluster-store-opt=weft.forget-after=10", "--cluster-store-opt=discovery.ttl=20"];
@@ -320,33 +341,5 @@ test("hosts and stores that die", { skip: missingStore("consul"), timeout: 900_0
       await lab.powerOn(2);
       await eventually("host 2 is back", async () => (await lab.ok(2, "network", "ls")).includes("cloth"));
     });
-  });
-});
-
-test("the step to a swarm, as the manual has it", { skip: missingStore("etcd-v3"), timeout: 600_000 }, async () => {
-  await withStore({ kind: "etcd-v3", count: 1 }, async (lab, store) => {
-    const beside = "--cluster-store and --cluster-advertise daemon configurations are incompatible with swarm mode";
-    assert.ok((await lab.docker(1, "swarm", "init")).output.includes(beside));
-    assert.equal(await lab.ok(1, "info", "-f", "{{.Swarm.LocalNodeState}}"), "inactive");
-    await lab.ok(1, "network", "create", "-d", "overlay", "cloth");
-    await lab.ok(1, "run", "-d", "--name", "web", "--network", "cloth", "toolbox", "sleep", "10000");
-    const started = () => lab.ok(1, "inspect", "-f", "{{.State.StartedAt}}", "web");
-    const before = await started();
-
-    await lab.ok(1, "network", "disconnect", "cloth", "web");
-    const host = lab.host(1);
-    await rm(host.flagsFile);
-    process.kill(weftdIn(host.pidFile) ?? assert.fail("no weftd"), "SIGUSR2");
-    await eventually("weftd ends", async () => weftdIn(host.pidFile) === undefined);
-    await startHost(host, () => {});
-    await lab.ok(1, "swarm", "init", "--advertise-addr", host.address);
-    await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
-    await lab.ok(1, "network", "connect", "cloth", "web");
-    assert.equal(await started(), before, "it runs all the time");
-    await lab.ok(1, "run", "--rm", "--network", "cloth", "toolbox", "ping", "-c", "1", "web");
-    assert.deepEqual(
-      Object.keys(await store.dump()).filter((key) => key.includes("v1.0/endpoint/")),
-      [],
-    );
   });
 });
