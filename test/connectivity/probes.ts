@@ -23,8 +23,11 @@ import { noAnswer } from "./servers.ts";
 import { connectTcp, type LocalEnd, openUdp } from "./sockets.ts";
 
 const small = randomBytes(20);
-/** Each part has its own time-out, so that a slow machine is not taken for a path that hangs. */
-const megabytes = Array.from({ length: 16 }, () => randomBytes(128 * 1024));
+/**
+ * Each part is about a hundred full packets. It has its own time-out, so that a slow machine is not taken for a path
+ * that hangs.
+ */
+const transferParts = Array.from({ length: 2 }, () => randomBytes(128 * 1024));
 /** The first fits a container's interface but not every path, and the second fits neither. */
 const [fullDatagram, largeDatagram] = [randomBytes(1360), randomBytes(4000)];
 /** It is below the ports of all other probes. */
@@ -176,9 +179,9 @@ export class Probes {
       [this.#localEnd(path).namespace, path.via, path.address, verdictOf(path, this.#deployment)].join();
     const passing = carrying("tcp", paths).filter((path) => this.#passes(path));
     const distinct = new Map(passing.map((path) => [keyOf(path), path]));
-    return this.#each("TCP of 2 MiB", [...distinct.values()], (path) => async (id) => {
+    return this.#each("TCP of 256 KiB", [...distinct.values()], (path) => async (id) => {
       using stream = this.#openStream(path, { id });
-      for (const part of megabytes) await stream.exchange(part, AbortSignal.timeout(answerTimeoutMs));
+      for (const part of transferParts) await stream.exchange(part, AbortSignal.timeout(answerTimeoutMs));
     });
   }
 

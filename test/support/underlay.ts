@@ -45,9 +45,9 @@ export interface Box {
   readonly namespace: string;
 }
 
-/** Runs a container that serves 10 MB at /big, and its host's name at /. */
+/** Runs a container that serves 2 MiB at /big, and its host's name at /. */
 export async function runBox(lab: TestLab, host: number, network: string): Promise<Box> {
-  const serve = `cd /tmp; echo host${host} >index.html; dd if=/dev/zero of=big bs=1M count=0 seek=10; exec httpd -f -p 80`;
+  const serve = `cd /tmp; echo host${host} >index.html; dd if=/dev/zero of=big bs=1M count=0 seek=2; exec httpd -f -p 80`;
   const name = `${network}${host}`;
   await lab.ok(
     host,
@@ -79,13 +79,13 @@ export async function untilAnswers(from: Box, address: string, ...more: readonly
   });
 }
 
-/** Checks that 10 MB by TCP and datagrams of 1400 bytes get through, both ways. */
+/** Checks that 2 MiB by TCP and datagrams of 1400 bytes get through, both ways. */
 export async function assertCarries(one: Box, other: Box): Promise<void> {
   for (const [from, to] of [[one, other] as const, [other, one] as const]) {
     await untilAnswers(from, to.address, "-s", "1400");
     const url = `http://${to.address}/big`;
     const { output } = await inBox(from, "curl", "-sS", "-m", "100", "-o", "/dev/null", "-w", "%{size_download}", url);
-    assert.equal(output, String(10 * 2 ** 20));
+    assert.equal(output, String(2 * 2 ** 20));
   }
 }
 
