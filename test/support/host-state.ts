@@ -5,12 +5,22 @@ const defineShow = 'show() { echo; echo "# $*"; timeout 20 "$@" 2>&1; }';
 
 /** The rules, links, routes and connections of the script's own network namespace, and of those of the host's networks and containers. */
 export function kernelStateScript(execRoot: string): string {
-  return `set +e; ${defineShow}
+  const readings = [
+    "nft list ruleset",
+    "ip -d -s address",
+    "ip rule",
+    "ip route show table all",
+    "ip neighbour",
+    "bridge fdb",
+    "ss -tnoi",
+    "grep -m 2000 -v TIME_WAIT /proc/net/nf_conntrack",
+  ];
+  // Tests without a lab also run this when they pass, so it enters each namespace only once.
+  const readAll = readings.map((words) => `echo; echo "# $0: ${words}"; ${words}`).join("; ");
+  return `set +e
     for namespace in /proc/self/ns/net '${execRoot}'/netns/*; do
       [ -e "$namespace" ] || continue
-      for words in 'nft list ruleset' 'ip -d -s address' 'ip rule' 'ip route show table all' 'ip neighbour' 'bridge fdb' 'ss -tnoi' 'grep -m 2000 -v TIME_WAIT /proc/net/nf_conntrack'; do
-        show nsenter --net="$namespace" $words
-      done
+      timeout 60 nsenter --net="$namespace" sh -c '${readAll}' "$namespace" 2>&1
     done; true`;
 }
 

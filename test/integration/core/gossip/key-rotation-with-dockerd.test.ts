@@ -2,12 +2,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { plugIn, withDockerd } from "../../../support/dockerd.ts";
-import { command, eventually, withLab } from "../../../support/lab.ts";
-
-/** The command without the set-up of `./weft`, which takes longer than the command itself. */
-const weft = [process.execPath, fileURLToPath(new URL("../../../../src/clients/cli/main.ts", import.meta.url))];
+import { weftOk } from "../../../support/edge.ts";
+import { eventually, withLab } from "../../../support/lab.ts";
 
 test("a dockerd follows rotations in quick succession, and those that it slept through", async (t) => {
   await withLab("wkeysdk", 1, async (lab) => {
@@ -22,11 +19,7 @@ test("a dockerd follows rotations in quick succession, and those that it slept t
       await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
       await lab.ok(1, "run", "-d", "--name", "ours", "--network", "cloth", "toolbox", "sleep", "1000");
       await dockerd.ok("run", "-d", "--name", "theirs", "--network", "cloth", "toolbox", "sleep", "1000");
-      const rotate = async () => {
-        const rotated = await command(["env", `DOCKER_HOST=unix://${lab.host(1).socket}`, ...weft, "rotate-keys"]);
-        assert.equal(rotated.code, 0, rotated.output);
-        return rotated.stdout;
-      };
+      const rotate = () => weftOk(lab, "rotate-keys");
       let count = 0;
       /** Checks that each side learns a new name of the other one. */
       const understand = async (what: string) => {

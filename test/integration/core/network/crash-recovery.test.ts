@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startHost } from "../../../../src/clients/lab/mod.ts";
+import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import { command, eventually, type TestLab, withLab } from "../../../support/lab.ts";
 import { containerdObjects } from "../../../support/leftovers.ts";
 
@@ -104,9 +105,10 @@ async function clear(lab: TestLab): Promise<void> {
 
 /** Stops host 1's weftd with SIGKILL and starts it again, with fault injection or without. */
 async function restart(lab: TestLab, environment: Readonly<Record<string, string>>): Promise<void> {
-  const pid = (await readFile(lab.host(1).pidFile, "utf8").catch(() => "")).trim();
-  if (pid !== "") await command(["kill", "-9", pid]);
-  await eventually("weftd is gone", async () => (await command(["kill", "-0", pid])).code !== 0);
+  const { pidFile } = lab.host(1);
+  const pid = weftdIn(pidFile);
+  if (pid !== undefined) await command(["kill", "-9", `${pid}`]);
+  await eventually("weftd is gone", () => weftdIn(pidFile) === undefined);
   await startHost(lab.host(1), () => {}, { environment });
 }
 
@@ -155,7 +157,7 @@ test("weftd killed with -9 after every kind of step", async (t) => {
             );
           }
           await clear(lab);
-          let found = await inventory(lab, 1);
+          let found: readonly string[] = [];
           await eventually("nothing is left over", async () => {
             found = await inventory(lab, 1);
             return JSON.stringify(found) === JSON.stringify(clean);

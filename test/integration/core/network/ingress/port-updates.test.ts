@@ -37,7 +37,14 @@ async function changePorts(lab: TestLab): Promise<void> {
   // The update stops half-way for as long as the test checks it.
   const update = ["--update-parallelism", "2", "--update-delay", "1h", "--update-monitor", "100ms"];
   // Without a health check, a task gets requests as soon as it runs, a moment before nginx listens.
-  const health = ["--health-cmd", "curl -sf http://127.0.0.1/", "--health-interval", "500ms"];
+  const health = [
+    "--health-cmd",
+    "curl -sf http://127.0.0.1/",
+    "--health-start-period",
+    "1h",
+    "--health-start-interval",
+    "500ms",
+  ];
   const options = ["--replicas", "4", "-p", "8080:80", "--stop-signal", "SIGQUIT", ...update, ...health];
   const run = ["sh", "-c", `echo '${config}' >/tmp/c && exec nginx -c /tmp/c`];
   await lab.ok(1, "service", "create", "-d", "--name", "web", ...options, appImage, ...run);

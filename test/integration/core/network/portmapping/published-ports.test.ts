@@ -1,10 +1,11 @@
 // Tests published ports by the docker command: every form of -p, conflicts, ranges, and a weftd that dies.
 import assert from "node:assert/strict";
-import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { startHost } from "../../../../../src/clients/lab/mod.ts";
+import { weftOk, weftOn } from "../../../../support/edge.ts";
 import { eventually, type TestLab, withLab } from "../../../../support/lab.ts";
 
 const byText = (a: string, b: string) => (a < b ? -1 : 1);
@@ -162,18 +163,16 @@ test("published ports", async (t) => {
 
     await t.test("weft firewall reports every published port, as text and as JSON", async () => {
       await run(lab, "told", "-p", "18080:80", "-p", "127.0.0.1:18081:80");
-      const environment = { ...process.env, DOCKER_HOST: `unix://${lab.host(1).socket}` };
-      const weft = new URL("../../../../../weft", import.meta.url).pathname;
-      const text = execFileSync(weft, ["firewall"], { env: environment, encoding: "utf8" });
+      const text = await weftOk(lab, "firewall");
       assert.match(text, /^0\.0\.0\.0:18080\/tcp -> told \(bridge\) 172\.17\.0\.\d+:80\n {2}other machines {2}yes/m);
       assert.match(
         text,
         /^\[::\]:18080\/tcp -> told \(bridge\) no IPv6 address\n {2}other machines {2}yes .*through weftd/m,
       );
       assert.match(text, /^127\.0\.0\.1:18081\/tcp .*\n {2}other machines {2}no /m);
-      const report = JSON.parse(execFileSync(weft, ["firewall", "--json"], { env: environment, encoding: "utf8" }));
+      const report = JSON.parse(await weftOk(lab, "firewall", "--json"));
       assert.equal(report.ports.length, 3);
-      const refused = spawnSync(weft, ["firewall", "--now"], { env: environment, encoding: "utf8" });
+      const refused = await weftOn(lab, 1, "firewall", "--now");
       assert.match(refused.stderr, /unknown option "--now"/);
       await lab.ok(1, "rm", "-f", "told");
     });

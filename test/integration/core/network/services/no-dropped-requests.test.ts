@@ -45,16 +45,17 @@ test("no request is dropped", async (t) => {
     await formSwarm(lab);
     await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
     const options = ["--replicas", "4", "--network", "cloth", "-p", `${published}:80`, "--stop-signal", "SIGQUIT"];
-    const update = [
-      "--update-monitor",
-      "300ms",
+    const update = ["--update-monitor", "300ms"];
+    const health = [
       "--health-cmd",
       "curl -sf http://127.0.0.1/",
-      "--health-interval",
+      "--health-start-period",
+      "1h",
+      "--health-start-interval",
       "500ms",
     ];
     const run = ["sh", "-c", `echo '${config}' >/tmp/c && exec nginx -c /tmp/c`];
-    await lab.ok(1, "service", "create", "-d", "--name", "web", ...options, ...update, appImage, ...run);
+    await lab.ok(1, "service", "create", "-d", "--name", "web", ...options, ...update, ...health, appImage, ...run);
     const count = () => lab.ok(1, "service", "ls", "--filter", "name=web", "--format", "{{.Replicas}}");
     await eventually("four replicas", async () => (await count()) === "4/4");
     // Tasks go on when weftd is stopped.

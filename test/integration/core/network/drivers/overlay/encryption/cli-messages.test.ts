@@ -5,10 +5,10 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { startHost } from "../../../../../../../src/clients/lab/mod.ts";
+import { weftOn } from "../../../../../../support/edge.ts";
 import { command, eventually, type TestLab, withLab } from "../../../../../../support/lab.ts";
 
 const image = "toolbox:latest";
-const home = new URL("../../../../../../..", import.meta.url).pathname;
 const sleeper = ["sh", "-c", "trap exit TERM; sleep 1000 & wait"];
 
 test("encryption, as a user of Docker meets it", async (t) => {
@@ -95,8 +95,7 @@ async function refuses(lab: TestLab, host: number, words: RegExp, ...args: reado
 
 /** Runs a weft command. @returns the exit status and both outputs. */
 async function weft(lab: TestLab, ...args: readonly string[]): Promise<string> {
-  const socket = `DOCKER_HOST=unix://${lab.host(1).socket}`;
-  const { code, output } = await command(["env", socket, `${home}weft`, ...args]);
+  const { code, output } = await weftOn(lab, 1, ...args);
   return `${code} ${output}`;
 }
 

@@ -5,18 +5,10 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { startHost } from "../../../../../../../src/clients/lab/mod.ts";
 import { reported } from "../../../../../../support/doctor.ts";
-import { command, eventually, type Result, type TestLab, withLab } from "../../../../../../support/lab.ts";
+import { weftOn } from "../../../../../../support/edge.ts";
+import { command, eventually, type TestLab, withLab } from "../../../../../../support/lab.ts";
 
-/** The command without the set-up of `./weft`, which takes longer than the command itself. */
-const weft = [
-  process.execPath,
-  fileURLToPath(new URL("../../../../../../../src/clients/cli/main.ts", import.meta.url)),
-];
 const oldDocker = fileURLToPath(new URL("../../../../../../../.weft/tools/docker-20/usr/bin/docker", import.meta.url));
-
-function weftOn(lab: TestLab, number: number, ...words: readonly string[]): Promise<Result> {
-  return command(["env", `DOCKER_HOST=unix://${lab.host(number).socket}`, ...weft, ...words]);
-}
 
 const hears = async (lab: TestLab, from: string, name: string) =>
   (await lab.docker(1, "exec", from, "nslookup", `${name}.`)).code === 0;
