@@ -23,7 +23,7 @@ export interface Source {
 }
 
 export const testVariables =
-  /^(WEFTD?_(?!LAB|DEBIAN_MIRROR)|SHOP_|(CASES|ENTRIES|FAULT|FULL_LINE_S|HISTORIES|MINUTES|PUSHES|RELEASES|RESTARTS|ROUNDS|RUNS|SEEDS?|SHRINK|SITES|UPDATES)$)/;
+  /^(WEFTD?_(?!LAB|DEBIAN_MIRROR)|SHOP_|(CASES|ENTRIES|FAULT|FULL_LINE_S|HISTORIES|MINUTES|PUSHES|RELEASES|RESTARTS|ROUNDS|RUNS|SEEDS?|UPDATES)$)/;
 
 export function readSource(home: string, environment: NodeJS.ProcessEnv): Source {
   const variables = Object.entries(environment).filter(([name]) => testVariables.test(name));
