@@ -4,25 +4,59 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { openLabPaths } from "../../src/clients/lab/mod.ts";
-import { addCollector } from "../support/diagnostics.ts";
-import { readLabState } from "../support/lab.ts";
-import { takeLock } from "../support/machine-lock.ts";
+import { formSwarm } from "../support/app-image.ts";
+import { eventually, type TestLab, withLab } from "../support/lab.ts";
 
 const skip = process.getuid?.() === 0 ? false : "needs root";
 
-test("the walkthrough", { skip }, (t) => walk(t, "run"));
+test("the walkthrough", { skip }, (t) => withLab("wtest", 3, (lab) => walk(t, lab)));
 
-test("overlays, services and the mesh work in a swarm without features", { skip }, (t) =>
-  walk(t, "run-without-features"),
-);
+test("overlays, services and the mesh work in a swarm without features", { skip }, async (t) => {
+  process.env["WEFT_WITHOUT"] = "swarm-features";
+  t.after(() => delete process.env["WEFT_WITHOUT"]);
+  await withLab("wtest", 2, async (lab) => {
+    await formSwarm(lab);
+    await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
+    const create = ["service", "create", "--detach", "--no-resolve-image", "--stop-signal", "KILL"];
+    const web = ["--name", "web", "--network", "cloth", "--publish", "8080:80", "--constraint", "node.role==worker"];
+    const serve = ["toolbox", "sh", "-c", "echo $PAGE >/tmp/index.html; exec httpd -f -h /tmp"];
+    await lab.ok(1, ...create, ...web, "--env", "PAGE=first", ...serve);
+    await lab.ok(1, "run", "-d", "--name", "client", "--network", "cloth", "toolbox", "sleep", "3600");
 
-async function walk(t: TestContext, scriptName: string): Promise<void> {
-  const script = fileURLToPath(new URL(scriptName, import.meta.url));
-  await using _ = await takeLock("wtest");
-  using _collector = addCollector(() => readLabState(openLabPaths({ WEFT_LAB: "wtest", ...process.env }), 3));
-  // The number of seconds that a check may wait for something.
-  const child = spawn(script, { stdio: ["ignore", "pipe", "pipe"], env: { WAIT: "120", ...process.env } });
+    const untilServed = async (page: string) => {
+      for (const name of ["web", "tasks.web"]) {
+        await eventually(`${name} has the ${page} page`, async () => {
+          return (await lab.docker(1, "exec", "client", "curl", "-sm", "2", name)).stdout === `${page}\n`;
+        });
+      }
+      await eventually(`the mesh has the ${page} page`, async () => {
+        return (await lab.inHost(1, "curl", "-sm", "2", `${lab.host(1).address}:8080`)).stdout === `${page}\n`;
+      });
+    };
+    await untilServed("first");
+    await lab.ok(1, "service", "update", "--detach", "--env-add", "PAGE=second", "web");
+    await untilServed("second");
+
+    // This shows that the variable has reached the leader: with its features it refuses the label.
+    await lab.ok(1, ...create, "--replicas", "0", "--label", "weft.address=192.0.2.1", "none");
+  });
+});
+
+function variablesOf({ hosts }: TestLab): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    hosts.flatMap(({ number, socket, namespace, address }) => [
+      [`H${number}`, `unix://${socket}`],
+      [`NS${number}`, namespace],
+      [`IP${number}`, address],
+    ]),
+  );
+}
+
+async function walk(t: TestContext, lab: TestLab): Promise<void> {
+  const script = fileURLToPath(new URL("walkthrough", import.meta.url));
+  // WAIT is the number of seconds that a check may wait for something.
+  const env = { WAIT: "120", ...process.env, ...variablesOf(lab) };
+  const child = spawn(script, { stdio: ["ignore", "pipe", "pipe"], env });
   const ended = new Promise<string>((resolve) =>
     child.once("close", (code, signal) => resolve(String(code ?? signal))),
   );
