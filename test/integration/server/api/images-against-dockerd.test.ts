@@ -2,14 +2,13 @@
 // the images, and the volumes with their files must be the same, apart from differential/tolerated-steps.ts.
 import { test } from "node:test";
 import { seededRandom } from "../../../../src/lib/base/random.ts";
+import { seedsOf } from "../../../../src/lib/base/testing-search.ts";
 import { type ApiStep, runAll } from "../../../support/same-commands.ts";
 import { generateSteps } from "./differential/generated-steps.ts";
 import { ObservedEngine } from "./differential/observed-engine.ts";
 import { type Case, compareWithDockerd } from "./differential/reference.ts";
 import { tolerated } from "./differential/tolerated-steps.ts";
 
-const firstSeed = Number(process.env["SEED"] ?? 1);
-const histories = Number(process.env["HISTORIES"] ?? 10);
 const stepsEach = 100;
 
 function historyOf(seed: number): Case {
@@ -30,6 +29,6 @@ function historyOf(seed: number): Case {
 }
 
 test("images and volumes behave as with dockerd 28", { timeout: 1_800_000 }, async (t) => {
-  const cases = Array.from({ length: histories }, (_, index) => historyOf(firstSeed + index));
+  const cases = seedsOf({ sample: 3, round: 10 }).map(historyOf);
   await compareWithDockerd(t, { subject: "images", cases, tolerated });
 });

@@ -1,10 +1,12 @@
 // Clients and peers leave every stream at random moments. Both weftds must keep their pids, and hold no more afterwards.
-// `CASES=n` sets the number of cuts, `SEED=n` chooses others, and `WEFT_CUT_ONLY=text` the streams with that in their name.
+// `CASES=n` sets the number of cuts, at least one of each stream. `SEED=n` chooses others,
+// and `WEFT_CUT_ONLY=text` the streams with that in their name.
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { type Random, seededRandom, shuffled } from "../../../../src/lib/base/random.ts";
+import { searchOf } from "../../../../src/lib/base/testing-search.ts";
 import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import { operations } from "../../../../src/server/api/contract/operations.ts";
 import { allRoutes } from "../../../../src/server/api/routes/all.ts";
@@ -19,14 +21,13 @@ import { enableBackups, openLabStorage } from "../../../support/backup-storage.t
 import { eventually, restart, type TestLab, withLab } from "../../../support/lab.ts";
 import { withLabRegistry } from "../../../support/lab-registry.ts";
 
-const count = Number(process.env["CASES"] ?? 400);
-const seed = Number(process.env["SEED"] ?? 1);
+const { seed, count } = searchOf({ sample: 100, round: 400 });
 const only = process.env["WEFT_CUT_ONLY"] ?? "";
 
 /** Leaves when the response has begun, which shows that the stream is real. */
 const late: Cut = { way: "close", phase: "after the response has begun", delayMs: 50, sentShare: 1, variant: 1 };
 
-test(`weftd outlasts ${count} cut streams and leaks nothing, with seed ${seed}`, { timeout: 3_600_000 }, async (t) => {
+test(`weftd outlasts cut streams and leaks nothing, with seed ${seed}`, { timeout: 3_600_000 }, async (t) => {
   await withLab("wcuts", 2, (lab) =>
     withLabRegistry(lab, { port: 5000 }, async (registry) => {
       await formSwarm(lab);
@@ -64,7 +65,8 @@ test(`weftd outlasts ${count} cut streams and leaks nothing, with seed ${seed}`,
 
       const random = seededRandom(seed);
       const cutAll = async (targets: readonly Target[], share: number, atOnce: number) => {
-        const plan = planCuts(chosen(targets), Math.ceil(count * share), random).values();
+        const length = Math.max(targets.length, Math.ceil(count * share));
+        const plan = planCuts(chosen(targets), length, random).values();
         const work = async () => {
           for (const { target, cut } of plan) await run(target, cut);
         };

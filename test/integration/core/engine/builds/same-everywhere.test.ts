@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { extract } from "tar-stream";
+import { seedsOf } from "../../../../../src/lib/base/testing-search.ts";
 import { openPlugins } from "../../../../support/buildx.ts";
 import { withDockerd } from "../../../../support/dockerd.ts";
 import { command, succeeds, withLab } from "../../../../support/lab.ts";
@@ -15,13 +16,12 @@ import { withLabRegistry } from "../../../../support/lab-registry.ts";
 import { ask, json } from "./differential/result.ts";
 import { FileHistory } from "./file-histories.ts";
 
-const firstSeed = Number(process.env["SEED"] ?? 1);
-const count = Number(process.env["HISTORIES"] ?? 50);
+const seeds = seedsOf({ sample: 15, round: 50 });
 
-test(`images of ${count} histories have the same files everywhere`, { timeout: 1_800_000 }, async (t) => {
+test(`images of ${seeds.length} histories have the same files everywhere`, { timeout: 1_800_000 }, async (t) => {
   await using plugins = await openPlugins();
   using work = mkdtempDisposableSync(join(tmpdir(), "weft-histories-"));
-  const histories = Array.from({ length: count }, (_, at) => new FileHistory(firstSeed + at));
+  const histories = seeds.map((seed) => new FileHistory(seed));
   const model = () => new Map(histories.flatMap(({ files }) => [...files]));
   const nextScript = () => histories.flatMap((history) => history.nextCommands()).join("\n");
   const contextOf = (dockerfile: string, context = mkdtempSync(join(work.path, "context-"))) => {

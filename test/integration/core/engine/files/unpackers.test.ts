@@ -1,5 +1,5 @@
 // Gives every unpacker generated sequences of entries. It may refuse them, but must read and change nothing outside its
-// folder. `SEED=n` chooses other sequences, and `ROUNDS=n` n times as many.
+// folder. `SEED=n` chooses other sequences, and `CASES=n` n times as many.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -21,6 +21,7 @@ import { unpackDirectory } from "../../../../../src/features/backups/host/volume
 import type { SwarmBackupDeps } from "../../../../../src/features/backups/swarm/deps.ts";
 import { dumpVolume } from "../../../../../src/features/backups/swarm/dump.ts";
 import { systemClock } from "../../../../../src/lib/base/clock.ts";
+import { searchOf } from "../../../../../src/lib/base/testing-search.ts";
 import { frameOf, goModeOf } from "../../../../../src/lib/wire/buildkit/packets.ts";
 import { Packet_Type } from "../../../../../src/lib/wire/gen/buildkit_session_pb.ts";
 import { DaemonHost, skipReason } from "../../../../support/daemon-host.ts";
@@ -28,8 +29,7 @@ import { archivesFor, type Entry, tarOf, UnpackArea } from "../../../../support/
 
 type Unpack = (entries: readonly Entry[], area: UnpackArea) => unknown;
 
-const seed = Number(process.env["SEED"] ?? 1);
-const rounds = Number(process.env["ROUNDS"] ?? 1);
+const { seed, count: rounds } = searchOf({ sample: 1, round: 2 });
 const options = { skip: skipReason, timeout: 600_000 * rounds };
 const { signal } = new AbortController();
 
