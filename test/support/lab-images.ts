@@ -2,7 +2,7 @@
 // begins with a copy of what containerd has stored.
 import { mkdir, rm } from "node:fs/promises";
 import { run, stopProcess } from "../../src/clients/host/mod.ts";
-import { type Lab, labDown, labHost, labUp, openLabPaths } from "../../src/clients/lab/mod.ts";
+import { type Lab, type LabHost, labDown, labHost, labUp, openLabPaths } from "../../src/clients/lab/mod.ts";
 import { weftdIn } from "../../src/lib/base/weftd-process.ts";
 import { sealKey } from "../../src/lib/store/mod.ts";
 
@@ -27,13 +27,14 @@ export async function keepImages(directory: string): Promise<AsyncDisposable> {
 
 /** Puts the images into the empty data roots of a lab's first `count` hosts. */
 export async function copyImages(lab: Lab, count: number): Promise<void> {
+  for (let number = 1; number <= count; number++) await copyImagesTo(labHost(lab, number));
+}
+
+export async function copyImagesTo({ dataRoot }: LabHost): Promise<void> {
   const directory = process.env[imagesVariable];
   if (directory === undefined) return;
-  for (let number = 1; number <= count; number++) {
-    const { dataRoot } = labHost(lab, number);
-    await mkdir(`${dataRoot}/weft`, { recursive: true, mode: 0o700 });
-    // weftd knows its own data root by this key.
-    await sealKey(`${dataRoot}/weft/seal.key`);
-    await run(["cp", "-aT", directory, `${dataRoot}/containerd`]);
-  }
+  await mkdir(`${dataRoot}/weft`, { recursive: true, mode: 0o700 });
+  // weftd knows its own data root by this key.
+  await sealKey(`${dataRoot}/weft/seal.key`);
+  await run(["cp", "-aT", directory, `${dataRoot}/containerd`]);
 }

@@ -5,10 +5,11 @@ import { readdirSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import type { Lab } from "../../../../src/clients/lab/mod.ts";
+import { type Lab, labHost } from "../../../../src/clients/lab/mod.ts";
 import { weftWith } from "../../../support/backup-storage.ts";
 import { labels, weft } from "../../../support/http-routing.ts";
 import { command, eventually, withLab } from "../../../support/lab.ts";
+import { copyImagesTo } from "../../../support/lab-images.ts";
 import { tunnelsOf, untilPath } from "../../../support/underlay.ts";
 
 const directory = fileURLToPath(new URL("../../../old-data/", import.meta.url));
@@ -26,8 +27,9 @@ const withoutChangedNetworks = [...withoutDefaults, "65f3210.tar.xz", "1047b62.t
 
 export function testDataRoot(root: string): void {
   test(`a host's data as ${root.replace(/\..*/, "")} left it`, async (t) => {
-    const prepare = async ({ dataDirectory }: Lab) => {
-      const dataRoot = `${dataDirectory}/1`;
+    const prepare = async (lab: Lab) => {
+      await copyImagesTo(labHost(lab, 2));
+      const { dataRoot } = labHost(lab, 1);
       await mkdir(dataRoot, { recursive: true });
       const unpacked = await command(["tar", "-C", dataRoot, "-xJf", `${directory}${root}`]);
       assert.equal(unpacked.code, 0, unpacked.output);
@@ -132,7 +134,7 @@ export function testDataRoot(root: string): void {
                 return page.stdout === "private\n";
               });
               const outside = await lab.inHost(2, "curl", "-s", "-m", "1", `http://${lab.host(1).address}:${port}/`);
-              assert.equal(outside.stdout, "");
+              assert.ok([7, 28].includes(outside.code), `curl is neither refused nor timed out: ${outside.code}`);
             }
           });
 
