@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { command, eventually, type TestLab, withLab } from "../../../support/lab.ts";
+import { command, eventually, type TestLab } from "../../../support/lab.ts";
+import { withSharedLab } from "../../../support/shared-lab.ts";
 
 const home = fileURLToPath(new URL("../../../..", import.meta.url));
 const clients = `${home}test/clients`;
@@ -31,7 +32,7 @@ async function run(lab: TestLab, ...words: readonly string[]): Promise<Record<st
 }
 
 test("real clients", async (t) => {
-  await withLab("wclients", 1, async (lab) => {
+  await withSharedLab("host", async (lab) => {
     await t.test("dockerode: containers, networks, exec, stats, logs and events", async () => {
       const seen = await run(lab, process.execPath, `${clients}/dockerode.cjs`);
       assert.equal(seen["running"], true);

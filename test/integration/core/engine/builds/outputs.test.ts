@@ -6,8 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openPlugins } from "../../../../support/buildx.ts";
-import { command, succeeds, withLab } from "../../../../support/lab.ts";
+import { command, succeeds } from "../../../../support/lab.ts";
 import { withLabRegistry } from "../../../../support/lab-registry.ts";
+import { withSharedLab } from "../../../../support/shared-lab.ts";
 
 const ownArchitecture = process.arch === "x64" ? "amd64" : process.arch;
 
@@ -28,7 +29,7 @@ test("what becomes of a build", { timeout: 900_000 }, async (t) => {
   await using plugins = await openPlugins();
   const context = await mkdtemp(join(tmpdir(), "weft-outputs-"));
   t.after(() => rm(context, { recursive: true, force: true }));
-  await withLab("wbout", 1, async (lab) => {
+  await withSharedLab("host", async (lab) => {
     const env = [`DOCKER_CONFIG=${plugins.path}`, `DOCKER_HOST=unix://${lab.host(1).socket}`];
     const run = (...args: readonly string[]) => command(["env", "-C", context, ...env, "docker", ...args]);
     const docker = (...args: readonly string[]) => succeeds(`docker ${args.join(" ")}`, () => run(...args));

@@ -3,12 +3,13 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createServer } from "node:net";
 import { test } from "node:test";
-import { command, eventually, withLab } from "../../../../support/lab.ts";
+import { command, eventually } from "../../../../support/lab.ts";
+import { withSharedLab } from "../../../../support/shared-lab.ts";
 
 const edits = ["true", "truncate -s 0 *.log", "rm *.log", "mv *.log old", "sed -i 1d *.log", "truncate -s 0 *.spool"];
 
 test("the log, its followers and its driver go on after an edit of the files", async () => {
-  await withLab("wloedit", 1, async (lab) => {
+  await withSharedLab("host", async (lab) => {
     const { socket, dataRoot, execRoot } = lab.host(1);
     let [followed, sent] = ["", ""];
     using stack = new DisposableStack();

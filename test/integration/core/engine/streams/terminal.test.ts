@@ -1,7 +1,8 @@
 // Uses the docker CLI in a terminal as users do: keys are typed through tmux, and the screen is read back.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { command, eventually, type TestLab, withLab } from "../../../../support/lab.ts";
+import { command, eventually, type TestLab } from "../../../../support/lab.ts";
+import { withSharedLab } from "../../../../support/shared-lab.ts";
 
 const session = "weft-terminal-test";
 /** The number of the tmux server. Every terminal has its own, because a new server may meet the end of the last one. */
@@ -59,7 +60,7 @@ async function inTerminal(lab: TestLab, body: () => Promise<void>): Promise<void
 }
 
 test("a terminal on a container", async (t) => {
-  await withLab("wterm", 1, async (lab) => {
+  await withSharedLab("host", async (lab) => {
     await t.test("run -it: a prompt, echo, exit code, window size and resizing", () =>
       inTerminal(lab, async () => {
         await enter("docker run -it --rm --name shell -h inside toolbox sh");

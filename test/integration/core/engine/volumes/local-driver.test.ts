@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fillVolume } from "../../../../../src/core/engine/volumes/fill.ts";
 import { openDisk } from "../../../../support/disk.ts";
-import { type TestLab, withLab } from "../../../../support/lab.ts";
+import type { TestLab } from "../../../../support/lab.ts";
+import { withSharedLab } from "../../../../support/shared-lab.ts";
 import { once, refused } from "./calls.ts";
 
 /** The mounts in the data root's volumes. */
@@ -23,7 +24,7 @@ test("volumes", async (t) => {
   const scratch = await mkdtemp(join(tmpdir(), "weft-volumes-"));
   const at = (name: string) => join(scratch, name);
   try {
-    await withLab("wvov", 1, async (lab) => {
+    await withSharedLab("host", async (lab) => {
       const root = `${lab.host(1).dataRoot}/volumes`;
 
       await t.test("create, inspect, list and remove", async () => {

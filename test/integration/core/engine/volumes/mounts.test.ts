@@ -4,7 +4,8 @@ import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { command, type TestLab, withLab } from "../../../../support/lab.ts";
+import { command, type TestLab } from "../../../../support/lab.ts";
+import { withSharedLab } from "../../../../support/shared-lab.ts";
 import { once, refused } from "./calls.ts";
 
 interface Mount {
@@ -24,7 +25,7 @@ test("mounts", async (t) => {
   const scratch = await mkdtemp(join(tmpdir(), "weft-mounts-"));
   const at = (name: string) => join(scratch, name);
   try {
-    await withLab("wvom", 1, async (lab) => {
+    await withSharedLab("host", async (lab) => {
       const root = `${lab.host(1).dataRoot}/volumes`;
 
       await t.test("inspect shows each mount as Docker does", async () => {
