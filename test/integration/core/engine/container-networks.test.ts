@@ -246,7 +246,7 @@ test("containers and their networks", async (t) => {
     await t.test("--link on a user-defined network is an alias for the one who asked", async () => {
       const alone = ["--network", "front", "--link", "server:only-mine"];
       assert.match(await once(lab, alone, "ping -c1 -W2 only-mine"), /1 packets received/);
-      assert.notEqual((await lab.docker(1, "exec", "app", "ping", "-c1", "-W1", "only-mine")).code, 0);
+      assert.match((await lab.docker(1, "exec", "app", "ping", "-c1", "-W1", "only-mine")).output, /bad address/);
     });
 
     await t.test("an unknown network is refused by the start, which finds it once it is made", async () => {
@@ -273,7 +273,7 @@ test("containers and their networks", async (t) => {
     await t.test("rename, and the names follow", async () => {
       await lab.ok(1, "rename", "app", "renamed");
       assert.match(await inside(lab, "server", "ping -c1 -W2 renamed"), /172\.31\.7\.77/);
-      assert.notEqual((await lab.docker(1, "exec", "server", "ping", "-c1", "-W1", "app")).code, 0);
+      assert.match((await lab.docker(1, "exec", "server", "ping", "-c1", "-W1", "app")).output, /bad address/);
       await lab.ok(1, "rename", "renamed", "app");
     });
 

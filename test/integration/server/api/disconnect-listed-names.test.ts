@@ -16,7 +16,9 @@ test("every name that a network lists can be disconnected by force", async (t) =
     };
     const remove = async (network: string) => {
       await must(command(["sh", "-c", `echo y | docker -H unix://${lab.host(1).socket} network rm ${network}`]));
-      await eventually("it is gone", async () => (await lab.docker(1, "network", "inspect", network)).code !== 0);
+      await eventually("it is gone", async () =>
+        /not found|no such network/i.test((await lab.docker(1, "network", "inspect", network)).stderr),
+      );
     };
     const startService = async () => {
       await lab.ok(1, "network", "create", "-d", "overlay", "cloth");

@@ -52,6 +52,7 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
     for (const bad of [wrong, manager, `${first}x`, first.slice(1), first.replace("SWMTKN", "SWMTOK")]) {
       const { code, output } = await run(2, "swarm", "join", "--token", bad, `${address}:2377`);
       assert.notEqual(code, 0, output);
+      assert.match(output, /Error response from daemon/);
     }
     // These requests have other problems than their token, and the errors quote what was found.
     for (const body of [
@@ -66,7 +67,7 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
 
     const rotated = await token("--rotate", "worker");
     keepToken("the rotated token", rotated);
-    assert.notEqual((await run(2, "swarm", "join", "--token", first, `${address}:2377`)).code, 0);
+    assert.match((await run(2, "swarm", "join", "--token", first, `${address}:2377`)).output, /valid join token/);
     await lab.ok(2, "swarm", "join", "--token", rotated, `${address}:2377`);
     const locked = await run(1, "swarm", "update", "--autolock=true");
     assert.equal(locked.code, 0, locked.output);

@@ -342,8 +342,10 @@ test("files of containers", async (t) => {
             const stolen = await lab.docker(1, "cp", `evil:${out}${at("host-only")}/secret`, "-");
             assert.doesNotMatch(stolen.output, /the host's secret/, out);
             assert.notEqual(stolen.code, 0, `${out}: ${stolen.output}`);
+            assert.match(stolen.stderr, /Error response from daemon/, out);
             const planted = await lab.docker(1, "cp", at("single"), `evil:${out}${at("host-only")}/planted`);
             assert.notEqual(planted.code, 0, `${out}: ${planted.output}`);
+            assert.match(planted.stderr, /Error response from daemon/, out);
           }
           assert.doesNotMatch((await lab.docker(1, "cp", "-L", "evil:/out5", "-")).output, /the host's secret/);
           const paths = ["/race/x/secret", `/race/x${at("host-only")}/secret`, "/race"];

@@ -190,7 +190,7 @@ test("a host boots again after a power cut", async (t) => {
       });
 
       await t.test(`${what}: and all of them obey`, async () => {
-        assert.notEqual((await lab.docker(host, "inspect", "fleeting")).code, 0, "--rm");
+        assert.match((await lab.docker(host, "inspect", "fleeting")).stderr, /no such object/i, "--rm");
         await lab.ok(host, "stop", "-t", "0", "always-bridge");
         await lab.ok(host, "start", "no-own");
         await lab.ok(host, "rm", "-f", ...kinds.map(({ name }) => name));

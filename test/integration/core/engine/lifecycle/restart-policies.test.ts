@@ -188,7 +188,7 @@ test("restart policies", async (t) => {
             if (verb[0] === "stop" || verb[0] === "kill") assert.match(await stateOf(lab, name), isOver);
             if (verb[0] === "update") await reaches(lab, name, isOver);
             if (verb[0] !== "rm") await lab.ok(1, "rm", "-f", name);
-            assert.notEqual((await lab.docker(1, "inspect", name)).code, 0);
+            assert.match((await lab.docker(1, "inspect", name)).stderr, /no such object/i);
           }),
         );
       }
