@@ -8,6 +8,7 @@ import type { NetworkSpec } from "../../src/core/network/mod.ts";
 import type { IpAddress } from "../../src/lib/base/ip.ts";
 import type { Log } from "../../src/lib/base/log.ts";
 import type { Random } from "../../src/lib/base/random.ts";
+import { givenSeedOr } from "../../src/lib/base/testing-search.ts";
 import { MemoryStore } from "../../src/lib/store/mod.ts";
 import { disagreements } from "./cluster-truth.ts";
 import { foundSwarm } from "./control-plane.ts";
@@ -289,9 +290,7 @@ export function scenario(
   },
   act: (world: ClusterWorld) => Promise<void>,
 ): void {
-  const chosen = process.env["SEED"];
-  const seeds = chosen === undefined ? (options.seeds ?? [1]) : [Number(chosen)];
-  for (const seed of seeds) {
+  for (const seed of givenSeedOr(options.seeds ?? [1])) {
     test(`${name} (SEED=${seed})`, async () => {
       using world = await ClusterWorld.open({ ...options, seed });
       await act(world);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { folderHistories, playFolderHistory } from "../data-histories/folder-history.ts";
 import { History } from "../data-histories/history.ts";
 import { deploy, knownHistories, on, projectHistory, sharingHistory } from "../data-histories/known-histories.ts";
@@ -84,7 +85,7 @@ test("a one-off container starts on a node that has rejected its service's first
   assert.equal(await cluster.runOneOff(1, { isAbandoned: false }), true);
 });
 
-const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 30), Number(process.env["SEED"] ?? 1)];
+const { seed, count: numRuns } = searchOf({ sample: 10, round: 300 });
 
 test(`in ${numRuns} generated histories, a kept service has its rows or waits with the reason (SEED=${seed})`, () =>
   fc.assert(fc.property(historiesWithSnapshots(20), fc.noShrink(fc.nat()), play), {

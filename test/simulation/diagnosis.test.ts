@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Finding } from "../../src/features/doctor/mod.ts";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { type Fault, faults } from "./diagnosis/faults.ts";
 import { type Answers, World } from "./diagnosis/world.ts";
 
-const cases = Number(process.env["CASES"] ?? 200);
-const firstSeed = Number(process.env["SEED"] ?? 1);
+const { seed: firstSeed, count: cases } = searchOf({ sample: 200, round: 1000 });
 const wantedKinds = new RegExp(process.env["FAULT"] ?? "");
 const unknownCause = "WEFT299";
 

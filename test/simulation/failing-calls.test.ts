@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseIp } from "../../src/lib/base/ip.ts";
 import { seededRandom } from "../../src/lib/base/random.ts";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { CallModel, type Fate, type ModelTask } from "./call-model.ts";
 import { describe, type Fault, faultsOf, openShop } from "./call-shops.ts";
 import { examineCalls, nodes } from "./call-swarm.ts";
 
-const firstSeed = Number(process.env["SEED"] ?? 1);
-const cases = Number(process.env["CASES"] ?? 70);
+const { seed: firstSeed, count: cases } = searchOf({ sample: 35, round: 140 });
 const periodsPerMinute = 4;
 
 const findingsOf = async (model: CallModel) => (await examineCalls(model)).findings.map(describe);

@@ -11,13 +11,13 @@ import { findFailedLookups } from "../../src/features/doctor/swarm/failed-lookup
 import { findRouteProblems } from "../../src/features/doctor/swarm/http-routes.ts";
 import { aboutNetwork, aboutPair, aboutService } from "../../src/features/doctor/views.ts";
 import type { RouteReport } from "../../src/features/http-routing/mod.ts";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import type { FailedLookup } from "../../src/lib/problems/mod.ts";
 import type { CallModel } from "./call-model.ts";
 import { faultsOf, openShop, type Shop } from "./call-shops.ts";
 import { examineCalls, nodes, servicesOf } from "./call-swarm.ts";
 
-const firstSeed = Number(process.env["SEED"] ?? 1);
-const cases = Number(process.env["CASES"] ?? 300);
+const { seed: firstSeed, count: cases } = searchOf({ sample: 80, round: 600 });
 
 /** Faults whose cause is a fact. Each returns the cause that the doctor must give, as `CALLER CAUSE`. */
 const facts: readonly ((shop: Shop) => string)[] = [

@@ -12,6 +12,7 @@ import { encodeStream, StreamDecoder } from "../../src/core/gossip/swim/stream.t
 import { DecodeError } from "../../src/lib/base/errors.ts";
 import { parseIp } from "../../src/lib/base/ip.ts";
 import { type Random, seededRandom } from "../../src/lib/base/random.ts";
+import { givenSeedOr } from "../../src/lib/base/testing-search.ts";
 
 export const table = "overlay_peer_table";
 
@@ -422,8 +423,7 @@ export class World {
 
 /** Runs one scenario with several seeds. A failure names its seed, and `SEED` in the environment picks one. */
 export function withSeeds(seeds: readonly number[], scenario: (seed: number) => void): void {
-  const chosen = process.env["SEED"];
-  for (const seed of chosen === undefined ? seeds : [Number(chosen)]) {
+  for (const seed of givenSeedOr(seeds)) {
     try {
       scenario(seed);
     } catch (error) {

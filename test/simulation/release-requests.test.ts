@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../src/lib/base/random.ts";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { advanceComparison, beginComparison, type Comparison, neededSinceMs } from "../../src/lib/release-rules/mod.ts";
 import { Visitors } from "./visitors.ts";
 
-const count = Number(process.env["RELEASES"] ?? 2000);
+const { seed: firstSeed, count } = searchOf({ sample: 400, round: 2000 });
 const rates = [1 / 60, 0.2, 1, 5, 100];
 const oldErrorShares = [0, 0.01, 0.1, 0.3];
 
@@ -69,7 +70,7 @@ function release({ seed, rate, oldErrors, hasStandby, fault, event }: Release) {
 }
 
 function many(length: number, releaseOf: (seed: number) => Release) {
-  const all = Array.from({ length }, (_, index) => release(releaseOf(index + 1)));
+  const all = Array.from({ length }, (_, index) => release(releaseOf(firstSeed + index)));
   const failed = all.filter(({ isFailed }) => isFailed);
   const times = failed.map(({ lastServed }) => lastServed).sort((a, b) => a - b);
   return { failed: failed.length, doubted: all.filter(({ hasDoubted }) => hasDoubted).length, times };

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { seededRandom } from "../../src/lib/base/random.ts";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { TaskSchema } from "../../src/lib/wire/gen/swarm_objects_pb.ts";
 import { imageOf } from "../../src/swarm/manager/orchestrator/testing.ts";
 import { unpackRelease } from "../support/earlier-release.ts";
@@ -76,7 +77,7 @@ function caseOf(seed: number) {
   return {
     seed,
     program: { ...sound, ...programs[seed % programs.length] },
-    shape: shapes[Math.floor(seed / programs.length) % shapes.length] ?? assert.fail(),
+    shape: shapes[((seed % programs.length) + Math.floor(seed / programs.length)) % shapes.length] ?? assert.fail(),
     predecessor: pick("sound", "sound", "alike", "none"),
     hasCheck: pick(false, true),
     replicas: pick(1, 1, 3),
@@ -146,8 +147,7 @@ function isIntended({ program, neighbour }: Case, before: Result, now: Result): 
   return now.exit === 1 && isWithoutPort && / failed: .*not listening on/.test(now.output);
 }
 
-const first = Number(process.env["SEED"] ?? 0);
-const count = Number(process.env["RELEASES"] ?? programs.length * shapes.length);
+const { seed: first, count } = searchOf({ sample: 2 * programs.length, round: programs.length * shapes.length });
 
 const tree = await unpackRelease("3c597170b");
 after(() => tree[Symbol.dispose]());

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { chooseRelease, summarizeReleases } from "../../src/clients/deploy/mod.ts";
 import { stackOf } from "../../src/clients/deploy/testing.ts";
 import { rollBack } from "../../src/features/releases/apply-verdict.ts";
+import { seedsOf } from "../../src/lib/base/testing-search.ts";
 import { NodeSpec_Availability } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState } from "../../src/lib/wire/gen/swarm_types_pb.ts";
 import { serviceStatus } from "../../src/server/api/shapes/service.ts";
@@ -221,7 +222,7 @@ test("the plan names a setting that rules out two sets, and the year's label cau
 });
 
 test("after any operations, one release has served at a time, and the last one runs alone", async () => {
-  for (let seed = 1; seed <= Number(process.env["HISTORIES"] ?? 20); seed++) {
+  for (const seed of seedsOf({ sample: 6, round: 100 })) {
     const { world, swarm, running, reached, rollback, pass } = await open(["a", "b"], { seed });
     const pick = <T>(all: readonly T[]) => all[swarm.random.below(all.length)] ?? assert.fail();
     const update = () => swarm.updateService(web, withImage(pick(Object.keys(programs))));

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stackOf } from "../../src/clients/deploy/testing.ts";
 import { seededRandom } from "../../src/lib/base/random.ts";
+import { seedsOf } from "../../src/lib/base/testing-search.ts";
 import { imageOf } from "../../src/swarm/manager/orchestrator/testing.ts";
 import { type Program, ReleaseWorld } from "./release-world.ts";
 
@@ -34,12 +35,12 @@ async function release(given: typeof usual) {
   return { ...result, serving, output: `${JSON.stringify(given)}\n${world.lines.join("\n")}` };
 }
 
-const count = Number(process.env["RELEASES"] ?? 200);
+const seeds = seedsOf({ sample: 20, round: 200 });
 
-test(`an outage of 20 s fails none of ${count} good releases`, async (t) => {
+test(`an outage of 20 s fails none of ${seeds.length} good releases`, async (t) => {
   const blamed: string[] = [];
   const busy = { all: 0, explained: 0 };
-  for (let seed = 1; seed <= count; seed++) {
+  for (const seed of seeds) {
     const random = seededRandom(seed);
     const pick = <T>(...all: readonly T[]) => all[random.below(all.length)] ?? assert.fail();
     const given = {

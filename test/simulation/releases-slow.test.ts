@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stackOf } from "../../src/clients/deploy/testing.ts";
+import { seedsOf } from "../../src/lib/base/testing-search.ts";
 import { imageOf } from "../../src/swarm/manager/orchestrator/testing.ts";
 import { type Program, ReleaseWorld } from "./release-world.ts";
 
 const sound: Program = { listensAt: 2, crashesAt: Number.POSITIVE_INFINITY, frontPage: 200, otherPages: 200 };
 const labels = { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" };
-const count = Number(process.env["RELEASES"] ?? 1);
+const seeds = seedsOf({ sample: 1, round: 5 });
 
 /** Each release has two workers. The old one has had five requests a second. Times are in seconds. */
 async function release(
@@ -40,7 +41,7 @@ async function release(
 for (const newMs of [450, 600, 1000, 2000]) {
   test(`a release that needs ${newMs} ms for a request is undone, and called slow`, async (t) => {
     const times: number[] = [];
-    for (let seed = 1; seed <= count; seed++) {
+    for (const seed of seeds) {
       const { exit, doubt, rollback, message, serving } = await release(seed, { newMs });
       assert.ok(doubt && rollback, `seed ${seed}: ${message}`);
       assert.deepEqual([exit, serving], [1, "old"], "the command has waited for the verdict");
@@ -60,7 +61,7 @@ test("a release that is slow until it has warmed up stays", async () => {
     [1000, 100],
     [2000, 20],
   ] as const) {
-    for (let seed = 1; seed <= count; seed++) {
+    for (const seed of seeds) {
       const { exit, doubt, serving, message } = await release(seed, { newMs, coldRequests });
       assert.ok(doubt, "it has had a queue");
       assert.deepEqual([exit, serving], [0, "new"], `seed ${seed}: ${message}`);
@@ -69,7 +70,7 @@ test("a release that is slow until it has warmed up stays", async () => {
 });
 
 test("the command gives both response times if a release that stays is several times slower", async () => {
-  for (let seed = 1; seed <= count; seed++) {
+  for (const seed of seeds) {
     const { exit, text } = await release(seed, { newMs: 250 });
     assert.equal(exit, 0);
     assert.match(text, /^shop_web: its responses take [23]\d0 ms, against 5\d ms with the previous release$/);
@@ -82,7 +83,7 @@ test("the command gives both response times if a release that stays is several t
 
 test("a slower release that keeps up stays, and so does one whose visitors are too many for both", async () => {
   for (const given of [{ newMs: 300 }, ...[11, 15].map((visitors) => ({ oldMs: 200, newMs: 200, visitors }))]) {
-    for (let seed = 1; seed <= count; seed++) {
+    for (const seed of seeds) {
       const { rollback, message } = await release(seed, given);
       assert.equal(rollback, undefined, `seed ${seed}: ${message}`);
     }

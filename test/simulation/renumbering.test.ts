@@ -6,6 +6,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../src/lib/base/clock.ts";
 import { formatCidr, networkOf, parseCidr } from "../../src/lib/base/ip.ts";
 import { silentLog } from "../../src/lib/base/log.ts";
+import { seedsOf } from "../../src/lib/base/testing-search.ts";
 import { NetworkCalls } from "../../src/lib/wire/gen/node_networks_pb.ts";
 import { NetworkSchema, type Service, ServiceSchema } from "../../src/lib/wire/gen/swarm_objects_pb.ts";
 import { EndpointSpecSchema } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
@@ -175,7 +176,7 @@ function describe({ objects }: ServiceWorld) {
   };
 }
 
-const seeds = process.env["SEED"] === undefined ? [1, 2, 3, 4, 5, 6, 7, 8] : [Number(process.env["SEED"])];
+const seeds = seedsOf({ sample: 4, round: 20 });
 
 for (const seed of seeds) {
   test(`renumbered networks are like those that were created so (SEED=${seed})`, async () => {

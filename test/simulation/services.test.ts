@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../src/lib/base/clock.ts";
 import { silentLog } from "../../src/lib/base/log.ts";
+import { seedsOf } from "../../src/lib/base/testing-search.ts";
 import type { Task } from "../../src/lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
 import {
@@ -169,7 +170,7 @@ function faults(fleet: Fleet): readonly string[] {
   return found;
 }
 
-const seeds = process.env["SEED"] === undefined ? [1] : [Number(process.env["SEED"])];
+const seeds = seedsOf({ sample: 1, round: 1 });
 
 for (const seed of seeds) {
   test(`calm: updates, drains and scaling of 200 services keep what they promise (SEED=${seed})`, async () => {

@@ -173,8 +173,7 @@ function harm(world: Tunnels, host: Host): void {
 }
 
 test("tunnels that are switched on among faults carry packets a minute after the last one", () => {
-  const seeds = Array.from({ length: Number(process.env["SEEDS"] ?? 3) }, (_, i) => i + 1);
-  withSeeds(seeds, (seed) => {
+  withSeeds([1, 2, 3], (seed) => {
     const world = new Tunnels(seed);
     const { hosts, random } = world;
     for (let step = 0; step < 12; step++) {

@@ -6,6 +6,7 @@
 // 4. A rollback goes to a version that works.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seedsOf } from "../../src/lib/base/testing-search.ts";
 import { NodeSpec_Availability } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../src/lib/wire/gen/swarm_types_pb.ts";
 import { orderFiles } from "./ordered-files.ts";
@@ -13,10 +14,6 @@ import { type Program, programOf, UpdateWorld, type Wanted } from "./update-worl
 
 orderFiles();
 
-const histories = Number(process.env["HISTORIES"] ?? 40);
-const firstSeed = Number(process.env["SEED"] ?? 1);
-/** These have found a fault once. */
-const knownSeeds: readonly number[] = [];
 const stepsPerHistory = 10;
 /** Three slow replicas, one after the other, and a failure. */
 const settleS = 600;
@@ -165,8 +162,7 @@ class History {
 }
 
 test("no history of updates leaves a service down, or calls a broken version a success", async () => {
-  const seeds = [...Array.from({ length: histories }, (_, index) => firstSeed + index), ...knownSeeds];
-  for (const seed of seeds) {
+  for (const seed of seedsOf({ sample: 15, round: 200 })) {
     const world = await UpdateWorld.open({ seed });
     const history = new History(world);
     await history.run().catch((cause: unknown) => {

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { NodeSpec_Availability } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState, UpdateConfig_UpdateOrder } from "../../src/lib/wire/gen/swarm_types_pb.ts";
 import { withImage, withReplicas } from "../../src/swarm/manager/orchestrator/testing-specs.ts";
@@ -87,7 +88,7 @@ async function play({ order, steps }: History): Promise<void> {
   assert.deepEqual(writers(), [holder], text);
 }
 
-const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 60), Number(process.env["SEED"] ?? 1)];
+const { seed, count: numRuns } = searchOf({ sample: 20, round: 300 });
 
 test(`in ${numRuns} generated histories, a single replica never runs on an empty or older copy (SEED=${seed})`, () =>
   fc.assert(fc.property(anyHistory, play), { numRuns, seed }));

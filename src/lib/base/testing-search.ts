@@ -32,3 +32,8 @@ export function seedsOf({ found = [], ...sizes }: Sizes & { readonly found?: rea
   const seeds = Array.from({ length: count }, (_, index) => seed + index);
   return wholeNumberIn("SEED") === undefined ? [...new Set([...seeds, ...found])] : seeds;
 }
+
+/** For a scenario whose sample is a list of seeds. */
+export function givenSeedOr(sample: readonly number[]): readonly number[] {
+  return seedsOf({ sample: 0, round: 1, found: sample });
+}

@@ -6,12 +6,11 @@ import { test } from "node:test";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
 import { type Random, seededRandom } from "../../../lib/base/random.ts";
+import { seedsOf } from "../../../lib/base/testing-search.ts";
 import type { EndpointRequest, PortPublish } from "../model/model.ts";
 import { testRequest } from "../testing/records.ts";
 import { HistoryHost, historyNetworks, withoutInterfaceNames } from "./testing-history-host.ts";
 
-const firstSeed = Number(process.env["SEED"] ?? 1);
-const histories = Number(process.env["HISTORIES"] ?? 16);
 const stepsEach = 25;
 
 function oneOf<T>(items: readonly [T, ...T[]], random: Random): T {
@@ -112,7 +111,7 @@ function differenceOf(found: readonly string[] = [], expected: readonly string[]
 }
 
 test("a container's network follows from its endpoints, whatever its history", async () => {
-  for (let seed = firstSeed; seed < firstSeed + histories; seed++) await runHistory(seed);
+  for (const seed of seedsOf({ sample: 8, round: 200 })) await runHistory(seed);
 });
 
 test("a container cannot be on two networks that begin with the same addresses, however it comes to them", async () => {

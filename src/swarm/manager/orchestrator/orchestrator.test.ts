@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { searchOf } from "../../../lib/base/testing-search.ts";
 import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import {
@@ -205,7 +206,8 @@ test("whatever happens to a service, it becomes what was requested", async () =>
     assertSettled(world, id, drama, run.mode);
     world.orchestrator[Symbol.dispose]();
   });
-  await fc.assert(run, { numRuns: Number(process.env["RUNS"] ?? 60), seed: Number(process.env["SEED"] ?? 1) });
+  const { seed, count } = searchOf({ sample: 30, round: 600 });
+  await fc.assert(run, { numRuns: count, seed });
 });
 
 test("new tasks do not each read all others", async (t) => {
