@@ -1,11 +1,12 @@
 // Daemons restart at nearly the same time, as when all hosts upgrade their package. Their containers keep running, so
-// no host may lose the route to one, or reset a connection. RESTARTS=1000 runs that many with long delays.
+// no host may lose the route to one, or reset a connection.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { resyncTimeoutMs } from "../../src/core/gossip/mod.ts";
 import { type Cidr, parseCidr, parseIp, parseMac } from "../../src/lib/base/ip.ts";
 import { silentLog } from "../../src/lib/base/log.ts";
+import { givenSeedOr, searchOf } from "../../src/lib/base/testing-search.ts";
 import { type NodePeerTable, openPeerTable } from "../../src/swarm/node/peers/peer-table.ts";
 import { key, World } from "./gossip-world.ts";
 import { SavedRecords } from "./saved-records.ts";
@@ -187,9 +188,8 @@ function restartAll(world: World, daemons: readonly Daemon[]): void {
 
 const current = (hosts: number) => Array.from({ length: hosts }, (): Release => "current");
 const mixed: readonly Release[] = ["current", "0.3.0", "current", "0.3.0", "current"];
-const chosen = process.env["SEED"];
 
-for (const seed of chosen === undefined ? [1, 2] : [Number(chosen)]) {
+for (const seed of givenSeedOr([1, 2])) {
   for (const swarm of [current(2), current(5), mixed, ["current", "0.1.0", "current"] as const]) {
     test(`busy daemons that restart together give up no container: ${swarm.join(", ")} (SEED=${seed})`, async () => {
       const world = new World({ seed, maxLatencyMs: 100 });
@@ -241,12 +241,10 @@ for (const seed of chosen === undefined ? [1, 2] : [Number(chosen)]) {
   }
 }
 
-const restarts = Number(process.env["RESTARTS"] ?? 20);
 const hosts = 5;
-const rounds = Math.min(20, Math.ceil(restarts / hosts));
-const seeds = Array.from({ length: Math.ceil(restarts / (hosts * rounds)) }, (_, i) => i + 1);
+const { count: rounds } = searchOf({ sample: 4, round: 20 });
 
-for (const seed of chosen === undefined ? seeds : [Number(chosen)]) {
+for (const seed of givenSeedOr([1])) {
   test(`${hosts * rounds} restarts with delays of up to 2 s hide no name and lose no route (SEED=${seed})`, async () => {
     const world = new World({ seed, maxLatencyMs: 2000 });
     const daemons = await startCluster(world, current(hosts));

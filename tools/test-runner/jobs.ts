@@ -29,7 +29,8 @@ function loadOf(part: PartName, [file = ""]: readonly string[]): keyof typeof sh
 export function planJobs(parts: readonly Part[], read: (file: string) => string): readonly Job[] {
   const processesOf = ({ name, files, testName }: Part) => {
     if (name === "full-kernel") return [files];
-    return name === "unit" && testName === undefined ? groupByProcess(files, read) : files.map((file) => [file]);
+    const isShared = (name === "unit" || name === "simulation") && testName === undefined;
+    return isShared ? groupByProcess(files, read) : files.map((file) => [file]);
   };
   return parts
     .flatMap((part) =>

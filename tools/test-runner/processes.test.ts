@@ -24,6 +24,16 @@ test("the files of a large module, or of all small ones, share a process, always
   );
 });
 
+test("simulations share a process only if they run the same world", () => {
+  const [basics, churn, tunnels, years] = ["cluster-basics", "cluster-churn", "tunnels", "years"].map(
+    (name) => `test/simulation/${name}.test.ts`,
+  );
+  assert.deepEqual(
+    groupByProcess([basics, tunnels, churn, years].map(String), () => ""),
+    [[basics, churn], [tunnels], [years]],
+  );
+});
+
 test("a file that measures or changes its process has its own", () => {
   const files = ["src/lib/base/a.test.ts", "src/lib/base/b.test.ts"];
   for (const text of ["process.memoryUsage().rss", 'process.env["PATH"] = bin', 'process.on("exit", end)']) {
