@@ -132,7 +132,11 @@ async function goOn(t: import("node:test").TestContext, lab: TestLab, manager: D
     assert.deepEqual((await ours("node", "ls", "-q")).split("\n").sort(), before.nodes.split("\n").sort());
     const networks = ["network", "inspect", "-f", "{{.Id}} {{json .IPAM.Config}}", "cloth", "ingress"];
     assert.equal(await ours(...networks), before.networks);
-    assert.deepEqual(JSON.parse(await ours("service", "inspect", "web", "own")), JSON.parse(before.services));
+    // The leader notes in each service that its version works, which counts as a write.
+    const withoutLastWrite = (json: string) =>
+      JSON.parse(json, (key, value) => (key === "Version" || key === "UpdatedAt" ? undefined : value));
+    const services = await ours("service", "inspect", "web", "own");
+    assert.deepEqual(withoutLastWrite(services), withoutLastWrite(before.services));
   });
 
   await t.test("workers get new tasks with their secrets, which all reach by name and by the mesh", async () => {
