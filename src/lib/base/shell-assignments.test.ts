@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { readAssignments } from "./shell-assignments.ts";
+import { searchOf } from "./testing-search.ts";
 
 const names = ["DOCKER_OPTS", "A", "B"];
 const before = new Map([["B", "earlier"]]);
@@ -46,7 +47,8 @@ test("generated files give what the shell gives, also as Windows saves them", as
     assert.deepEqual(read(text), expected);
     assert.deepEqual(read(`\uFEFF${text.replaceAll("\n", "\r\n")}`), expected);
   });
-  await fc.assert(property, { seed: 1, numRuns: 500 });
+  const { seed, count } = searchOf({ sample: 60, round: 2000 });
+  await fc.assert(property, { seed, numRuns: count });
 });
 
 test("all else is an error with the file, the line and what to do, and without the value", () => {

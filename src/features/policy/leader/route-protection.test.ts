@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 import { seededRandom } from "../../../lib/base/random.ts";
+import { seedsOf } from "../../../lib/base/testing-search.ts";
 import { services, specOf } from "../../../swarm/manager/control/testing-services.ts";
 import {
   admin,
@@ -372,7 +373,8 @@ const furtherLabels: readonly Labels[] = [
 
 test("generated changes open no route, except a new path of a stack, which gets a warning", async () => {
   let refusedCount = 0;
-  for (let seed = 1; seed <= 20; seed++) {
+  const seeds = seedsOf({ sample: 8, round: 200 });
+  for (const seed of seeds) {
     const random = seededRandom(seed);
     const pick = <T>(all: readonly T[]) => all[random.below(all.length)] as T;
     await openSwarm();
@@ -422,7 +424,7 @@ test("generated changes open no route, except a new path of a stack, which gets 
       before = after;
     }
   }
-  assert.ok(refusedCount > 50, `only ${refusedCount} changes were refused`);
+  assert.ok(refusedCount > 2.5 * seeds.length, `only ${refusedCount} changes were refused`);
 });
 
 for (const guard of [password, { "weft.allow.clients": "192.0.2.0/24" }]) {
