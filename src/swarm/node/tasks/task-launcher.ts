@@ -20,7 +20,7 @@ interface Assignment {
 
 /** Creates and starts a task's container, after all that it needs: networks, image, files and volumes. */
 export class TaskLauncher {
-  /** What `docker service ps` shows once the task runs. */
+  /** `docker service ps` shows these once the task runs. */
   readonly remarks: string[] = [];
   /** The volumes of the container that is being prepared. */
   volumeNames: readonly string[] = [];
