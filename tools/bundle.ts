@@ -45,6 +45,27 @@ const lazyKoffi: Plugin = {
   },
 };
 
+/**
+ * An `import` of node:http reads all its exports, and the one for WebSocket loads Node's whole fetch library. This gives
+ * the programs only the exports that are plain values, so the build fails if one imports another.
+ */
+const httpWithoutGetters: Plugin = {
+  name: "http-without-getters",
+  setup(plugins) {
+    const descriptors = Object.entries(Object.getOwnPropertyDescriptors(process.getBuiltinModule("node:http")));
+    const names = descriptors.filter(([, descriptor]) => "value" in descriptor).map(([name]) => name);
+    const contents = [
+      'const http = process.getBuiltinModule("node:http");',
+      "export default http;",
+      `export const { ${names.join(", ")} } = http;`,
+    ].join("\n");
+    plugins.onResolve({ filter: /^(node:)?http$/ }, ({ kind }) =>
+      kind === "import-statement" ? { path: "http", namespace: "plain" } : undefined,
+    );
+    plugins.onLoad({ filter: /^http$/, namespace: "plain" }, () => ({ contents }));
+  },
+};
+
 /** Leaves out the modules that `weft` imports only for commands which the client does not have. */
 const withoutHostModules: Plugin = {
   name: "without-host-modules",
@@ -82,7 +103,8 @@ const requireLine =
  * MB for weftd.
  */
 async function bundle(options: BuildOptions): Promise<void> {
-  const { outputFiles = [] } = await build({ ...shared, ...options, write: false });
+  const plugins = [httpWithoutGetters, ...(options.plugins ?? [])];
+  const { outputFiles = [] } = await build({ ...shared, ...options, plugins, write: false });
   for (const { path, text } of outputFiles) {
     await mkdir(dirname(path), { recursive: true });
     // In strings and regular expressions this means the same letter. In comments it does not matter.
