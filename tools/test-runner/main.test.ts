@@ -19,6 +19,7 @@ function openRepository(bodies: Readonly<Record<string, string>>) {
     "tools/checks/imports.ts",
     "tools/checks/modules.ts",
     "test/files.ts",
+    "test/shared-labs",
     "test/support",
     "src/lib/base",
   ];
