@@ -199,3 +199,7 @@ export class Members {
 export function isLimited(policy: EffectivePolicy | undefined, ...sides: readonly Side[]): boolean {
   return policy?.mode === "enforce" && sides.some((side) => policy[side].length > 0);
 }
+
+export function idOf(owner: Owner | undefined): string | undefined {
+  return owner?.kind === "service" ? owner.id : owner?.identity.id;
+}

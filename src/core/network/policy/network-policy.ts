@@ -20,7 +20,7 @@ import { FormerMembers } from "./former-members.ts";
 import { HostAddresses } from "./host-addresses.ts";
 import { announcedOwner } from "./identity.ts";
 import { LearntNames } from "./learnt-names.ts";
-import { addressesOf, isLimited, type Member, Members, ownerOf } from "./members.ts";
+import { addressesOf, idOf, type Member, Members, ownerOf } from "./members.ts";
 import {
   type NamespacePlan,
   NamespacePlanner,
@@ -30,8 +30,8 @@ import {
 } from "./namespace-planner.ts";
 import { checkPlacement, needsPolicy, type Placement } from "./placement.ts";
 import { PublishedPorts } from "./published-ports.ts";
+import { SandboxCalls } from "./sandbox-calls.ts";
 import { type BridgeModule, canEnforcePolicy, findPolicyProblem } from "./support.ts";
-import { matchesName, mayLookUp } from "./verdict.ts";
 
 export interface NetworkPolicyDependencies {
   readonly kernel: Pick<
@@ -78,6 +78,7 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
   /** Emitted when `hostAddresses` or a proxy's `clientSources` may have changed. */
   readonly hostsChanged = new Hub<void>();
   readonly audit: FlowAudit;
+  readonly calls: SandboxCalls;
   readonly #deps: NetworkPolicyDependencies;
   readonly #members: Members;
   readonly #names: LearntNames;
@@ -106,6 +107,12 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
       hosts: this.hostAddresses,
     };
     this.audit = new FlowAudit({ ...deps, ...this.#sources, reporter: this.#reporter });
+    this.calls = new SandboxCalls({
+      members: this.#members,
+      names: this.#names,
+      reporter: this.#reporter,
+      learnt: (ownerId, change) => this.#learnt(ownerId, change),
+    });
     this.#ownAddresses = new HostAddresses(deps.kernel, () => this.#noteHosts());
     this.#loop = new KeyedLoop({
       clock: deps.clock,
@@ -295,56 +302,6 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     return host === undefined ? [] : [...this.#stateOf(hostKey, host).published.values()].flat();
   }
 
-  /** Whether the sandbox's calls are filtered. */
-  isFiltered(sandboxId: string): boolean {
-    return this.#subjectOf(sandboxId) !== undefined;
-  }
-
-  /** Whether rules refuse some of the sandbox's calls. */
-  limitsCalls(sandboxId: string): boolean {
-    return isLimited(this.#subjectOf(sandboxId)?.policy, "to");
-  }
-
-  /** Whether the sandbox's calls are audited, or have rules. */
-  watchesCalls(sandboxId: string): boolean {
-    const policy = this.#subjectOf(sandboxId)?.policy;
-    return policy !== undefined && (policy.mode === "audit" || policy.to.length > 0);
-  }
-
-  /** Whether a sandbox's query may go to other name servers. */
-  mayForward(sandboxId: string, name: string): boolean {
-    const subject = this.#subjectOf(sandboxId);
-    if (subject === undefined || mayLookUp(subject.policy, name)) return true;
-    // An audit records the names that have an answer. Search domains make many that have none.
-    if (subject.policy.mode === "audit") return true;
-    this.#reporter.lookup(subject.identity, name, "refused");
-    return false;
-  }
-
-  /**
-   * Resolves when the sandbox may call the addresses that it is about to get for a name, if its rules allow that.
-   * Undefined if there is nothing to wait for.
-   */
-  learn(sandboxId: string, name: string, addresses: readonly IpAddress[]): Promise<void> | undefined {
-    const subject = this.#subjectOf(sandboxId);
-    if (subject === undefined) {
-      // A container can get a policy while it runs, and its programs keep the addresses that they have.
-      const ownerId = idOf(this.#members.ofSandbox(sandboxId)[0]?.endpoint.owner);
-      if (ownerId !== undefined) this.#names.add(ownerId, name, addresses);
-      return undefined;
-    }
-    const { identity, policy } = subject;
-    this.#reporter.lookup(identity, name, mayLookUp(policy, name) ? "allowed" : "audited");
-    const isNew = this.#names.add(identity.id, name, addresses, policy.to);
-    if (!policy.to.some(({ rules }) => rules.some(({ peer }) => matchesName(peer, name)))) return undefined;
-    // Another task of the service may have learnt the address a moment ago, so the kernel may lack a known one too.
-    if (!isNew && this.#loop.isIdle && this.#loop.refused.size === 0) return undefined;
-    const members = this.#members.ofOwner(identity.id).filter(({ kind }) => kind === "local");
-    const keys = [...new Set(members.flatMap((member) => this.#concerned(member)))];
-    if (isNew) this.#loop.mark(keys);
-    return Promise.all(keys.map((key) => this.#loop.ready(key))).then(() => {});
-  }
-
   namesOf(ownerId: string, address: IpAddress): readonly string[] {
     return this.#names.of(ownerId).get(address) ?? [];
   }
@@ -364,13 +321,13 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     await this.#names[Symbol.asyncDispose]();
   }
 
-  /** If the modes of a sandbox's networks differ, that of the network which leads outside counts. */
-  #subjectOf(sandboxId: string) {
-    const members = this.#members.ofSandbox(sandboxId);
-    const member = members.find(({ endpoint }) => endpoint.gateway !== undefined) ?? members[0];
-    const policy = member && this.#members.policyOf(member);
-    const workload = member && this.#members.workloadOf(member.endpoint.owner);
-    return policy && workload && { policy, identity: workload.identity };
+  #learnt(ownerId: string, { isNew }: { readonly isNew: boolean }): Promise<void> | undefined {
+    // Another task of the service may have learnt the address a moment ago, so the kernel may lack a known one too.
+    if (!isNew && this.#loop.isIdle && this.#loop.refused.size === 0) return undefined;
+    const members = this.#members.ofOwner(ownerId).filter(({ kind }) => kind === "local");
+    const keys = [...new Set(members.flatMap((member) => this.#concerned(member)))];
+    if (isNew) this.#loop.mark(keys);
+    return Promise.all(keys.map((key) => this.#loop.ready(key))).then(() => {});
   }
 
   async #verify(key: string): Promise<void> {
@@ -507,10 +464,6 @@ function newNamespace(ns: Netns, bridges: readonly string[] | undefined): Namesp
 
 function localMember(endpoint: Endpoint): Member {
   return { kind: "local", id: endpoint.id, networkId: endpoint.networkId, addresses: addressesOf(endpoint), endpoint };
-}
-
-function idOf(owner: Owner | undefined): string | undefined {
-  return owner?.kind === "service" ? owner.id : owner?.identity.id;
 }
 
 function unitOf(key: string): string {

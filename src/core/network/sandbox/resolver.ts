@@ -48,7 +48,7 @@ export async function openResolver(deps: SandboxResolverDeps, live: LiveSandbox,
   const { catalogue, names, openDns, policy, queries } = deps;
   // Rules cannot have names for such a task. Its queries are calls like any other, which rules judge and audits record.
   const hasNoNameRules = () => isOnlyOnIngress(attachedOf(live, catalogue));
-  const asksDirectly = () => policy.watchesCalls(live.id) && hasNoNameRules();
+  const asksDirectly = () => policy.calls.watchesCalls(live.id) && hasNoNameRules();
   live.dns ??= await openDns(
     {
       namespace: { path: live.path },
@@ -63,12 +63,12 @@ export async function openResolver(deps: SandboxResolverDeps, live: LiveSandbox,
       ),
       upstreams: () => {
         if (asksDirectly()) return live.directUpstreams;
-        return policy.isFiltered(live.id) ? upstreamsUnderPolicy(deps, live) : live.upstreams;
+        return policy.calls.isFiltered(live.id) ? upstreamsUnderPolicy(deps, live) : live.upstreams;
       },
       cacheScope: () => (asksDirectly() ? undefined : cacheScopeOf(live)),
       filter: {
-        mayForward: (name) => asksDirectly() || policy.mayForward(live.id, name),
-        learn: (name, addresses) => (hasNoNameRules() ? undefined : policy.learn(live.id, name, addresses)),
+        mayForward: (name) => asksDirectly() || policy.calls.mayForward(live.id, name),
+        learn: (name, addresses) => (hasNoNameRules() ? undefined : policy.calls.learn(live.id, name, addresses)),
       },
       searchesFirst: () => live.searchesFirst,
       fallbackDomains: () => live.fallbackDomains,
@@ -113,7 +113,7 @@ function upstreamsUnderPolicy(
 ): readonly Upstream[] {
   const controlsNetwork = live.request.controlsNetwork === true;
   // Its own firewall may hold queries back while its tunnel is down.
-  if (controlsNetwork && !policy.limitsCalls(live.id)) return live.upstreams;
+  if (controlsNetwork && !policy.calls.limitsCalls(live.id)) return live.upstreams;
   const attached = attachedOf(live, catalogue);
   const hasEgress = attached.some(({ endpoint }) => endpoint.request.task?.egress !== undefined);
   if (!hasEgress && attached.every(({ network }) => network.spec.internal)) return live.upstreams;
