@@ -72,7 +72,7 @@ function isConflict(a: Pool, b: Pool): boolean {
   return contains(smaller.subnet, networkOf(larger.ipRange ?? larger.subnet).address);
 }
 
-/** Networks on one parent are the same LAN. docker_gwbridge has its own rule, in ipam/gateway-overlap.ts. */
+/** Networks on one parent are the same LAN. docker_gwbridge has its own rule, in networks/ipam/gateway-overlap.ts. */
 function mayOverlap(a: Network, b: Network): boolean {
   const parent = a.spec.options["parent"];
   const isSameLan = parent !== undefined && a.spec.driver === b.spec.driver && parent === b.spec.options["parent"];

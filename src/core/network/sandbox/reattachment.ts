@@ -1,4 +1,4 @@
-// Changes a sandbox's endpoints by the leader's answer to a repeated request (shared/attachment-renewal.ts).
+// Changes a sandbox's endpoints by the leader's answer to a repeated request (cluster/attachment-renewal.ts).
 import { runAll } from "../../../lib/base/errors.ts";
 import type { Endpoint, EndpointRequest } from "../model/model.ts";
 import type { Reattachment } from "../model/swarm.ts";
