@@ -136,6 +136,14 @@ export const inBrowser: readonly string[] = [
   "integration/features/traffic/command",
 ];
 
+/** Folders of src/ on which all folders beside them depend, so that a change runs the tests of those too. */
+export const commonFolders: readonly string[] = [
+  "core/network/interfaces",
+  "core/network/labels",
+  "core/network/model",
+  "core/network/wiring",
+];
+
 /**
  * Further folders of src/ whose changes make `./weft test changed` run a test. A key is a test, or a folder of tests, in
  * integration/ and full-kernel/ alike. A change in what everything uses (lib/base, lib/wire, test/support) runs the first tier.

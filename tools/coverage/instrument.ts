@@ -19,7 +19,7 @@ export interface MeasuredFile {
 
 /** Tests, their helpers, generated code, and what runs in a browser. */
 const unmeasured =
-  /\.test\.ts$|\.d\.ts$|\/(testing|fake)[^/]*\.ts$|\/testdata\/|^lib\/wire\/gen\/|^clients\/ui\/page\//;
+  /\.test\.ts$|\.d\.ts$|\/(testing|fake)[^/]*\.ts$|\/(testing|testdata)\/|^lib\/wire\/gen\/|^clients\/ui\/page\//;
 const runtime = fileURLToPath(new URL("counters.ts", import.meta.url));
 /** The function with a file's positions and counters, which Istanbul puts before its code. */
 const preamble = /^function (cov_\w+)\(\) \{\n[\s\S]*?\n\}\n/m;

@@ -3,6 +3,7 @@ import { existsSync, globSync } from "node:fs";
 import { dirname, matchesGlob, relative, resolve } from "node:path";
 import {
   alone,
+  commonFolders,
   extraSubjects,
   firstTier,
   heavyFiles,
@@ -185,10 +186,12 @@ function partOf(file: string): PartName {
 
 /**
  * Whether a change of `path` may break the file or folder `subject` of src/. A file that is beside folders counts as a
- * part of all of them.
+ * part of all of them, and so does a file in one of the `commonFolders`.
  */
 function isAbout(subject: string, path: string): boolean {
-  return path === subject || path.startsWith(`${subject}/`) || subject.startsWith(`${dirname(path)}/`);
+  const isCommon = commonFolders.some((folder) => dirname(path) === `src/${folder}`);
+  const parent = dirname(isCommon ? dirname(path) : path);
+  return path === subject || path.startsWith(`${subject}/`) || subject.startsWith(`${parent}/`);
 }
 
 /** A test's path below the folders that mirror src/, such as network/dns/resolver. Other tests keep their name. */
@@ -248,7 +251,7 @@ export function findMisplacedTests(home: string): readonly string[] {
     ...Object.keys(extraSubjects)
       .filter((key) => !files.some((file) => covers(key, file)))
       .map((key) => `test/files.ts: there is no test or folder "${key}"`),
-    ...[...new Set(Object.values(extraSubjects).flat())]
+    ...[...new Set([...Object.values(extraSubjects).flat(), ...commonFolders])]
       .filter((subject) => !isSubject(subject))
       .map((subject) => `test/files.ts: there is no src/${subject}`),
   ];
