@@ -9,7 +9,7 @@ import type { InheritedState } from "./inherited-state.ts";
 import type { Endpoint, Network, SandboxRequest } from "./model.ts";
 import type { PeerTable, SwarmNetworks } from "./swarm.ts";
 
-/** What the daemon gives to all parts of this module. */
+/** The daemon gives this to all parts of the module. */
 export interface Environment {
   readonly kernel: Kernel & Partial<Pick<HostKernel, "foreignChains">>;
   readonly store: Store;
@@ -30,7 +30,7 @@ export interface Environment {
   readonly socketStore?: SocketStore | undefined;
 }
 
-/** What every part is built from. Parts read `catalogue` and `liveSandboxes`, which `networks/` and `sandbox/` write. */
+/** Every part is built from this. Parts read `catalogue` and `liveSandboxes`, which `networks/` and `sandbox/` write. */
 export interface Host extends Environment {
   readonly meter: Meter;
   readonly netnsDirectory: string;

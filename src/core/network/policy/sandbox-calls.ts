@@ -12,7 +12,7 @@ interface SandboxCallsDeps {
   readonly learnt: (ownerId: string, change: { readonly isNew: boolean }) => Promise<void> | undefined;
 }
 
-/** What policy says about a sandbox's own calls and lookups. Its resolver asks this. */
+/** Tells a sandbox's resolver what policy says about its calls and lookups. */
 export class SandboxCalls {
   readonly #deps: SandboxCallsDeps;
 
