@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { type Kernel, type KernelOperations, kernelOperations, openKernel } from "../src/core/kernel/mod.ts";
 import { type NameTable, openDnsServer, openNameTable } from "../src/core/network/dns/mod.ts";
 import type { RemoteName } from "../src/core/network/mod.ts";
-import { InheritedState } from "../src/core/network/model/inherited-state.ts";
+import { InheritedState } from "../src/core/network/model/restart-barrier.ts";
 import { Balancers } from "../src/core/network/services/balancers.ts";
 import { Discovery } from "../src/core/network/services/discovery.ts";
 import { ServiceTable } from "../src/core/network/services/service-table.ts";

@@ -7,7 +7,7 @@ import type { SharedNetworks } from "../cluster/shared-networks.ts";
 import type { NameTable } from "../dns/mod.ts";
 import type { OverlayDriver } from "../drivers/overlay/mod.ts";
 import { type EgressHostTable, storedOwner } from "../egress/host-table.ts";
-import type { InheritedState } from "../model/inherited-state.ts";
+import type { InheritedState } from "../model/restart-barrier.ts";
 import { connectsHosts } from "../model/scope.ts";
 import type { SwarmNetworks } from "../model/swarm.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";

@@ -5,8 +5,8 @@ import type { Random } from "../../../lib/base/random.ts";
 import type { Seal, Store } from "../../../lib/store/mod.ts";
 import type { HostKernel, Kernel, SocketStore } from "../../kernel/mod.ts";
 import type { NetworksConfig } from "./config.ts";
-import type { InheritedState } from "./inherited-state.ts";
 import type { Endpoint, Network, SandboxRequest } from "./model.ts";
+import type { InheritedState } from "./restart-barrier.ts";
 import type { PeerTable, SwarmNetworks } from "./swarm.ts";
 
 /** The daemon gives this to all parts of the module. */

@@ -5,7 +5,7 @@ import { type Clock, systemClock } from "../../../lib/base/clock.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
 import { silentLog } from "../../../lib/base/log.ts";
 import { type Kernel, openFakeKernel } from "../../kernel/mod.ts";
-import { InheritedState } from "../model/inherited-state.ts";
+import { InheritedState } from "../model/restart-barrier.ts";
 import type { RemoteName } from "../model/swarm.ts";
 import { balancerTableName } from "./balancer-table.ts";
 import { Balancers } from "./balancers.ts";

@@ -6,7 +6,7 @@ import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts
 import type { Log } from "../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import { canWriteHeaders, type Kernel, type KernelObject, type Netns, type Translation } from "../../kernel/mod.ts";
-import type { InheritedState } from "../model/inherited-state.ts";
+import type { InheritedState } from "../model/restart-barrier.ts";
 import type { PeerTable } from "../model/swarm.ts";
 import { BalancedFamily } from "./balanced-family.ts";
 import { balancerTable, overIpv6 } from "./balancer-table.ts";

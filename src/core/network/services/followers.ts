@@ -1,5 +1,5 @@
 import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
-import type { InheritedState } from "../model/inherited-state.ts";
+import type { InheritedState } from "../model/restart-barrier.ts";
 import type { HeldServices } from "./held-services.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 

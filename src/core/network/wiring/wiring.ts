@@ -7,7 +7,7 @@ import { wireEgress } from "../egress/wire.ts";
 import { wireFirewall } from "../firewall/wire.ts";
 import { wireIngress } from "../ingress/wire.ts";
 import { wireInterfaces } from "../interfaces/wire.ts";
-import { InheritedState } from "../model/inherited-state.ts";
+import { InheritedState } from "../model/restart-barrier.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { wireNetworks } from "../networks/wire.ts";
 import { wirePolicy } from "../policy/wire.ts";

@@ -6,7 +6,7 @@ import { rateLimitedWarn } from "../../../../../lib/base/rate-limited-warn.ts";
 import { KeyedLoop } from "../../../../../lib/base/reconcile.ts";
 import { type Kernel, memberLogGroup, type PacketLogListener } from "../../../../kernel/mod.ts";
 import type { DataPath } from "../../../model/data-path-address.ts";
-import type { InheritedState } from "../../../model/inherited-state.ts";
+import type { InheritedState } from "../../../model/restart-barrier.ts";
 import type { GuardedOverlay, SenderGuard } from "../mod.ts";
 import { type Members, memberObjects, membersTableName, parseMembersListing } from "./members-table.ts";
 import type { RemoteHosts } from "./remote-hosts.ts";

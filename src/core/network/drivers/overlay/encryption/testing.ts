@@ -7,8 +7,8 @@ import { type IpAddress, macFromIpv4, parseCidr, parseIp } from "../../../../../
 import { silentLog } from "../../../../../lib/base/log.ts";
 import { Secret } from "../../../../../lib/base/secret.ts";
 import { type FakeKernel, type Kernel, openFakeKernel } from "../../../../kernel/mod.ts";
-import { InheritedState } from "../../../model/inherited-state.ts";
 import { type Endpoint, type Network, plainEndpoint } from "../../../model/model.ts";
+import { InheritedState } from "../../../model/restart-barrier.ts";
 import type { OverlayPeer, PeerTable } from "../../../model/swarm.ts";
 import { noSourceGuard } from "../../../testing/records.ts";
 import { type OverlayDriver, openOverlayDriver } from "../mod.ts";

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { type LinkInfo, openKernel } from "../../../../../../src/core/kernel/mod.ts";
 import { openOverlayDriver } from "../../../../../../src/core/network/drivers/overlay/mod.ts";
 import type { Endpoint, Network, OverlayPeer, PeerTable } from "../../../../../../src/core/network/mod.ts";
-import { InheritedState } from "../../../../../../src/core/network/model/inherited-state.ts";
+import { InheritedState } from "../../../../../../src/core/network/model/restart-barrier.ts";
 import { noSourceGuard } from "../../../../../../src/core/network/testing/records.ts";
 import { systemClock } from "../../../../../../src/lib/base/clock.ts";
 import { messageOf } from "../../../../../../src/lib/base/errors.ts";
