@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { type Kernel, type KernelOperations, kernelOperations, openKernel } from "../src/core/kernel/mod.ts";
 import { type NameTable, openDnsServer, openNameTable } from "../src/core/network/dns/mod.ts";
 import type { RemoteName } from "../src/core/network/mod.ts";
-import { InheritedState } from "../src/core/network/model/restart-barrier.ts";
+import { RestartBarrier } from "../src/core/network/model/restart-barrier.ts";
 import { Balancers } from "../src/core/network/services/balancers.ts";
 import { Discovery } from "../src/core/network/services/discovery.ts";
 import { ServiceTable } from "../src/core/network/services/service-table.ts";
@@ -49,13 +49,13 @@ export async function measureBalancers(size: {
   await using kernel = await openKernel({ log: silentLog }, signal);
   const services = new ServiceTable();
   const peerTable = { whenSynced: () => ({ [Symbol.dispose]() {} }) };
-  const inherited = new InheritedState({ peerTable, clock: systemClock });
+  const barrier = new RestartBarrier({ kernel, peerTable, clock: systemClock, log: silentLog });
   await using balancers = new Balancers({
     declared: { changes: new Hub(), permanentIps: () => new Map(), isHeld: () => false },
     kernel,
     services,
     peerTable: {},
-    inherited,
+    barrier,
     clock: systemClock,
     log: silentLog,
   });

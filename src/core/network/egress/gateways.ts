@@ -8,7 +8,7 @@ import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
 import { addressGatewayName } from "../labels/egress.ts";
 import type { Sandbox, SandboxRequest } from "../model/model.ts";
 import { bareSandbox } from "../model/model.ts";
-import type { InheritedState } from "../model/restart-barrier.ts";
+import type { RestartBarrier } from "../model/restart-barrier.ts";
 import type { RemoteName } from "../model/swarm.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { policyLabels } from "../policy/mod.ts";
@@ -38,7 +38,7 @@ interface EgressGatewaysDeps {
   readonly hostTable: EgressHostTable;
   readonly records: EndpointRecords;
   readonly settings: Pick<SettingsTable, "get" | "changes">;
-  readonly inherited: Pick<InheritedState, "whenSweepable">;
+  readonly barrier: Pick<RestartBarrier, "whenSweepable">;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -110,7 +110,7 @@ export class EgressGateways implements AsyncDisposable {
   }
 
   async #apply(id: string, signal: AbortSignal): Promise<void> {
-    const { kernel, containers, hostTable, records, inherited } = this.#deps;
+    const { kernel, containers, hostTable, records, barrier } = this.#deps;
     const gateway = this.#wanted.get(id);
     if (gateway === undefined) return await this.#remove(id, signal);
     const { address, networkId, isActive } = gateway;
@@ -129,7 +129,7 @@ export class EgressGateways implements AsyncDisposable {
       void kernel
         .sweepPeers(ns, signal)
         .catch((error: unknown) => this.#deps.log.warn("cannot remove a stale egress gateway", { error }));
-    this.#opened.set(id, this.#opened.get(id) ?? inherited.whenSweepable(networkId, sweep));
+    this.#opened.set(id, this.#opened.get(id) ?? barrier.whenSweepable(networkId, sweep));
   }
 
   #open({ id, address, networkId }: EgressGateway, signal: AbortSignal): Promise<Sandbox> {

@@ -5,7 +5,7 @@ import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import type { Kernel, KernelObject } from "../../kernel/mod.ts";
 import { onLinkSubnets, overlayNamespace, subnetFor, subnetsOf } from "../drivers/overlay/mod.ts";
 import type { Endpoint, Network } from "../model/model.ts";
-import type { InheritedState } from "../model/restart-barrier.ts";
+import type { RestartBarrier } from "../model/restart-barrier.ts";
 import { connectsHosts } from "../model/scope.ts";
 import type { EndpointRecords } from "../services/endpoint-records.ts";
 import { chooseGateway, describeGateway, gatewayNameOf } from "./choose-gateway.ts";
@@ -17,7 +17,7 @@ interface EgressRoutesDeps {
   readonly kernel: Pick<Kernel, "reconcile" | "routes" | "flushConntrack">;
   readonly hostTable: EgressHostTable;
   readonly records: EndpointRecords;
-  readonly inherited: Pick<InheritedState, "whenReplaceable">;
+  readonly barrier: Pick<RestartBarrier, "whenKnown">;
   readonly netnsDirectory: string;
   readonly clock: Clock;
   readonly log: Log;
@@ -126,7 +126,7 @@ export class EgressRoutes implements AsyncDisposable {
   }
 
   #add(sandbox: EgressSandbox, { isTakenOver }: { readonly isTakenOver: boolean }): Task {
-    const { kernel, inherited } = this.#deps;
+    const { kernel, barrier } = this.#deps;
     const routes = isTakenOver ? kernel.routes({ path: sandbox.path }) : [];
     const gateway = routes.find(({ destination }) => destination.prefix === halves[0].prefix)?.gateway;
     const unsynced = new Set(isTakenOver ? overlaysOf(sandbox).map(({ network }) => network.id) : []);
@@ -137,7 +137,7 @@ export class EgressRoutes implements AsyncDisposable {
         unsynced.delete(networkId);
         this.#loop.mark([sandbox.id]);
       };
-      task.subscriptions.use(inherited.whenReplaceable(networkId, onSynced));
+      task.subscriptions.use(barrier.whenKnown(networkId, onSynced));
     }
     return task;
   }

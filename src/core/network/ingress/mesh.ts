@@ -6,7 +6,7 @@ import { messageOf } from "../../../lib/base/errors.ts";
 import type { Cidr } from "../../../lib/base/ip.ts";
 import { Pacer } from "../../../lib/base/pacer.ts";
 import { portsPerBlock } from "../model/port-blocks.ts";
-import type { InheritedState } from "../model/restart-barrier.ts";
+import type { RestartBarrier } from "../model/restart-barrier.ts";
 import type { PeerTable } from "../model/swarm.ts";
 import { flushFlowsIn } from "../portmapping/flush-flows.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
@@ -23,7 +23,7 @@ import { TaskSubnets } from "./task-subnets.ts";
 export interface MeshDeps extends EntryDeps, PortBlockDeps {
   readonly services: ServiceTable;
   readonly peerTable: PeerTable;
-  readonly inherited: InheritedState;
+  readonly barrier: RestartBarrier;
   readonly clock: Clock;
 }
 
@@ -135,7 +135,7 @@ export class RoutingMesh implements AsyncDisposable {
 
   /** Like `settle`, but also waits until the network's ports do not use state from before the restart. */
   async inForce(networkId: string): Promise<void> {
-    await this.#deps.inherited.whenRecovered();
+    await this.#deps.barrier.released(networkId);
     while (this.#opened?.networkId === networkId && this.#opened.isInherited) await this.#released.next();
     await this.settle();
   }
@@ -153,7 +153,7 @@ export class RoutingMesh implements AsyncDisposable {
   }
 
   #follow({ networkId, sandbox, entry }: Pick<Opened, "networkId" | "sandbox" | "entry">): void {
-    const { kernel, services, peerTable, inherited, hostPorts } = this.#deps;
+    const { kernel, services, peerTable, barrier, hostPorts } = this.#deps;
     const stack = new DisposableStack();
     const context: MeshContext = {
       sandbox,
@@ -171,8 +171,8 @@ export class RoutingMesh implements AsyncDisposable {
     for (const service of services.services(networkId)) this.#changed(opened, service);
     stack.use(hostPorts.limitChanges.listen(() => ports.markLimited()));
     stack.use(peerTable.watchAbandoned?.(networkId, (task) => opened.flows.abandoned(task)));
-    stack.use(inherited.whenReplaceable(networkId, () => this.#release(opened)));
-    stack.use(inherited.whenSweepable(networkId, () => void this.#sweep(opened))); // logs its own failure
+    stack.use(barrier.whenKnown(networkId, () => this.#release(opened)));
+    stack.use(barrier.whenSweepable(networkId, () => void this.#sweep(opened))); // logs its own failure
   }
 
   /** The ports' neighbour entries and relays name the sandbox's interface. */

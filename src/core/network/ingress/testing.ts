@@ -5,7 +5,7 @@ import { manualTimers } from "../../../lib/base/testing-clock.ts";
 import { type FakeKernel, type Kernel, openFakeKernel } from "../../kernel/mod.ts";
 import { hostTable } from "../firewall/host-table.ts";
 import type { ServicePort } from "../model/model.ts";
-import { InheritedState } from "../model/restart-barrier.ts";
+import { RestartBarrier } from "../model/restart-barrier.ts";
 import type { PeerTable, RemoteName } from "../model/swarm.ts";
 import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import { ServiceTable } from "../services/service-table.ts";
@@ -94,11 +94,11 @@ export async function open(
     },
   } as unknown as PeerTable;
   const { clock, advanceInTurns } = manualTimers();
-  const inherited = new InheritedState({ peerTable, clock });
+  const barrier = new RestartBarrier({ kernel, peerTable, clock, log: silentLog });
   const common = {
     services,
     peerTable,
-    inherited,
+    barrier,
     hostPorts,
     clock,
     log: silentLog,
@@ -109,7 +109,7 @@ export async function open(
   const deps = { ...common, ...forIpv6, kernel: refusing(kernel, refusals) };
   const mesh = new RoutingMesh(deps);
   await mesh.open({ networkId: "n", sandbox, near: [] }, signal);
-  inherited.recovered();
+  barrier.recovered();
   const sync = () => {
     for (const listener of synced.splice(0)) listener();
   };

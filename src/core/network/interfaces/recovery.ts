@@ -7,7 +7,7 @@ import type { SharedNetworks } from "../cluster/shared-networks.ts";
 import type { NameTable } from "../dns/mod.ts";
 import type { OverlayDriver } from "../drivers/overlay/mod.ts";
 import { type EgressHostTable, storedOwner } from "../egress/host-table.ts";
-import type { InheritedState } from "../model/restart-barrier.ts";
+import type { RestartBarrier } from "../model/restart-barrier.ts";
 import { connectsHosts } from "../model/scope.ts";
 import type { SwarmNetworks } from "../model/swarm.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";
@@ -23,7 +23,7 @@ interface NetworkRecoveryDeps {
   readonly kernel: Kernel;
   readonly catalogue: Catalogue;
   readonly names: NameTable;
-  readonly inherited: InheritedState;
+  readonly barrier: RestartBarrier;
   readonly sandboxes: Sandboxes;
   readonly node: HostNodeNetworks;
   readonly shared: SharedNetworks;
@@ -55,7 +55,7 @@ export class NetworkRecovery implements Disposable {
 
   /** Called when all living containers have been taken over: removes what the others left. */
   async finish(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    const { inherited, kernel, log, node, overlay, predefined, remote, sandboxes, shared, socketStore, swarm } =
+    const { barrier, kernel, log, node, overlay, predefined, remote, sandboxes, shared, socketStore, swarm } =
       this.#deps;
     const isAlive = (id: string) => liveSandboxes.has(id) || sandboxes.has(id);
     if (swarm().role === "none") await node.leaveNetworks(signal);
@@ -71,7 +71,7 @@ export class NetworkRecovery implements Disposable {
     crashPoint("networks.recovered");
     this.#learningOwn?.[Symbol.dispose]();
     socketStore?.recovered();
-    inherited.recovered();
+    barrier.recovered();
   }
 
   [Symbol.dispose](): void {
@@ -79,7 +79,7 @@ export class NetworkRecovery implements Disposable {
   }
 
   #learn(): void {
-    const { catalogue, clock, names, inherited } = this.#deps;
+    const { catalogue, clock, names, barrier } = this.#deps;
     const own = names.learning();
     this.#learningOwn = own;
     this.#learning.use(clock.after(maxLearningMs, () => own[Symbol.dispose]()));
@@ -87,7 +87,7 @@ export class NetworkRecovery implements Disposable {
       if (!connectsHosts(network) || catalogue.endpointsOn(network.id).length === 0) continue;
       const learning = this.#learning.use(names.learning(network.id));
       const end = () => learning[Symbol.dispose]();
-      this.#learning.use(inherited.whenReplaceable(network.id, end));
+      this.#learning.use(barrier.whenKnown(network.id, end));
       this.#learning.use(clock.after(maxLearningMs, end));
     }
   }

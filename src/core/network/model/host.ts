@@ -6,7 +6,7 @@ import type { Seal, Store } from "../../../lib/store/mod.ts";
 import type { HostKernel, Kernel, SocketStore } from "../../kernel/mod.ts";
 import type { NetworksConfig } from "./config.ts";
 import type { Endpoint, Network, SandboxRequest } from "./model.ts";
-import type { InheritedState } from "./restart-barrier.ts";
+import type { RestartBarrier } from "./restart-barrier.ts";
 import type { PeerTable, SwarmNetworks } from "./swarm.ts";
 
 /** The daemon gives this to all parts of the module. */
@@ -34,7 +34,7 @@ export interface Environment {
 export interface Host extends Environment {
   readonly meter: Meter;
   readonly netnsDirectory: string;
-  readonly inherited: InheritedState;
+  readonly barrier: RestartBarrier;
   readonly catalogue: KnownRecords;
   readonly liveSandboxes: ReadonlyMap<string, { readonly path: string; readonly request: SandboxRequest }>;
 }

@@ -11,6 +11,7 @@ import type { SourceGuard } from "../firewall/source-guard.ts";
 import type { MeshTasks } from "../ingress/mod.ts";
 import type { NetworksConfig } from "../model/config.ts";
 import type { Endpoint, Network, NetworkEvent } from "../model/model.ts";
+import type { RestartBarrier } from "../model/restart-barrier.ts";
 import { connectsHosts } from "../model/scope.ts";
 import type { RemoteNetworks } from "../networks/local/remote-networks.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
@@ -41,6 +42,7 @@ export interface EndpointApplierDeps extends ContainerFilesDeps, SandboxResolver
   readonly driverOf: (network: Network) => Driver;
   readonly remote: Pick<RemoteNetworks, "releaseChanges">;
   readonly hostPorts: HostPorts;
+  readonly barrier: Pick<RestartBarrier, "adopt">;
   readonly balancers: Pick<Balancers, "enter">;
   readonly egress: Pick<EgressRoutes, "enter" | "leave" | "queryOrigin">;
   readonly meshTasks: MeshTasks;
@@ -83,6 +85,7 @@ export class EndpointApplier implements Disposable {
     const changed = next.filter(({ endpoint }) => !isSame(live.applied.get(endpoint.id), endpoint));
     const isNew = live.applied.size === 0 && next.every(({ endpoint }) => live.fresh.has(endpoint.id));
     const isTakenOver = live.applied.size === 0 && stored.length > 0;
+    using _adoption = isTakenOver ? this.#deps.barrier.adopt(live.id) : undefined;
     // Recovery writes only what differs, so that it works on a full disk.
     const isStored = (endpoint: Endpoint) =>
       isTakenOver && !live.fresh.has(endpoint.id) && stored.some((one) => isSameRecord(one, endpoint));

@@ -25,7 +25,7 @@ type Earlier = HostParts & ServicesPart & IngressPart & EgressPart;
 export type SandboxesPart = ReturnType<typeof wireSandboxes>;
 
 export function wireSandboxes(parts: Earlier & { liveSandboxes: Map<string, LiveSandbox> }) {
-  const { config, inherited, bridgeDefaults, forwarding, driver, known, local, mesh } = parts;
+  const { config, barrier, bridgeDefaults, forwarding, driver, known, local, mesh } = parts;
   const events = new Hub<NetworkEvent>();
   // Where the host's table separates a bridge's containers, it must see their IPv6 frames too.
   const separatesIpv6 = !bridgeDefaults.filtersBridged || filtersBridgedFrames("ip6tables");
@@ -52,7 +52,7 @@ export function wireSandboxes(parts: Earlier & { liveSandboxes: Map<string, Live
 
   const removeLocal = async (network: Network, signal: AbortSignal) => {
     // The record of a container that is gone must not keep a network in use.
-    if (inherited.isRecovered) await sandboxes.releaseDead((id) => sandboxes.has(id));
+    if (barrier.isRecovered) await sandboxes.releaseDead((id) => sandboxes.has(id));
     await local.remove(network, signal);
   };
   return { events, ipv6Egress, sandboxes, sandbox: (id: string) => sandboxes.sandbox(id), removeLocal };

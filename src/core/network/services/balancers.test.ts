@@ -5,7 +5,7 @@ import { type Clock, systemClock } from "../../../lib/base/clock.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
 import { silentLog } from "../../../lib/base/log.ts";
 import { type Kernel, openFakeKernel } from "../../kernel/mod.ts";
-import { InheritedState } from "../model/restart-barrier.ts";
+import { RestartBarrier } from "../model/restart-barrier.ts";
 import type { RemoteName } from "../model/swarm.ts";
 import { balancerTableName } from "./balancer-table.ts";
 import { Balancers } from "./balancers.ts";
@@ -58,16 +58,18 @@ async function open({ isTakenOver = false } = {}) {
     return 0;
   };
   const synced = new Hub<void>();
-  const inherited = new InheritedState({
+  const barrier = new RestartBarrier({
+    kernel,
     peerTable: { whenSynced: (_id, listener) => synced.listen(listener) },
     clock: systemClock,
+    log: silentLog,
   });
-  inherited.recovered();
+  barrier.recovered();
   const balancers = new Balancers({
     kernel: { reconcile, flushConntrack, tableError: () => undefined } as unknown as Kernel,
     services,
     peerTable: {},
-    inherited,
+    barrier,
     declared: { changes: new Hub(), permanentIps: () => new Map(), isHeld: () => false },
     clock: { ...systemClock, after },
     log: silentLog,

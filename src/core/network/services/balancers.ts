@@ -6,7 +6,7 @@ import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts
 import type { Log } from "../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import { canWriteHeaders, type Kernel, type KernelObject, type Netns, type Translation } from "../../kernel/mod.ts";
-import type { InheritedState } from "../model/restart-barrier.ts";
+import type { RestartBarrier } from "../model/restart-barrier.ts";
 import type { PeerTable } from "../model/swarm.ts";
 import { BalancedFamily } from "./balanced-family.ts";
 import { balancerTable, overIpv6 } from "./balancer-table.ts";
@@ -19,7 +19,7 @@ interface BalancersDeps {
   readonly services: ServiceTable;
   readonly declared: Pick<DeclaredServices, "changes" | "permanentIps" | "isHeld">;
   readonly peerTable: Pick<PeerTable, "watchAbandoned">;
-  readonly inherited: InheritedState;
+  readonly barrier: RestartBarrier;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -145,7 +145,7 @@ export class Balancers implements AsyncDisposable {
   /** Like `settled`, but also waits until no sandbox on the network uses a table from before the restart. */
   async inForce(networkId: string): Promise<void> {
     // Before that it is not known which containers exist.
-    await this.#deps.inherited.whenRecovered();
+    await this.#deps.barrier.released(networkId);
     for (await this.settled(); this.#hasInheritedTable(networkId); await this.settled()) await this.#released.next();
   }
 
@@ -168,7 +168,7 @@ export class Balancers implements AsyncDisposable {
   #network(id: string): BalancedNetwork {
     const found = this.#networks.get(id);
     if (found !== undefined) return found;
-    const { services, declared, peerTable, inherited } = this.#deps;
+    const { services, declared, peerTable, barrier } = this.#deps;
     const subscriptions = [
       services.watch(id, (service) => {
         this.#networks.get(id)?.changed.set(service.serviceId, service);
@@ -177,7 +177,7 @@ export class Balancers implements AsyncDisposable {
       declared.changes.listen(({ networkId, serviceId }) => {
         if (networkId === id) this.#setPermanent(id, serviceId);
       }),
-      inherited.whenReplaceable(id, () => {
+      barrier.whenKnown(id, () => {
         const network = this.#networks.get(id);
         if (network === undefined) return;
         network.isReplaceable = true;

@@ -1,5 +1,5 @@
 import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
-import type { InheritedState } from "../model/restart-barrier.ts";
+import type { RestartBarrier } from "../model/restart-barrier.ts";
 import type { HeldServices } from "./held-services.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
@@ -27,7 +27,7 @@ export interface FollowedServices extends Disposable {
 interface ServiceFollowersDeps {
   readonly services: ServiceTable;
   readonly held: Pick<HeldServices, "has" | "changes">;
-  readonly inherited: InheritedState;
+  readonly barrier: RestartBarrier;
 }
 
 /** Reports the tasks to followers, and lets stopping tasks wait for them. */
@@ -40,13 +40,13 @@ export class ServiceFollowers {
   }
 
   follow(networkId: string, follower: ServiceFollower): FollowedServices {
-    const { services, held, inherited } = this.#deps;
+    const { services, held, barrier } = this.#deps;
     enterGroup(this.#followers, networkId, follower);
     const stack = new DisposableStack();
     const complete = Promise.withResolvers<void>();
     stack.use(services.watch(networkId, follower.onChange));
     stack.use(held.changes.listen((serviceId) => follower.onHoldChange?.(serviceId)));
-    stack.use(inherited.whenReplaceable(networkId, complete.resolve));
+    stack.use(barrier.whenKnown(networkId, complete.resolve));
     stack.defer(() => {
       leaveGroup(this.#followers, networkId, follower);
       complete.resolve();

@@ -7,7 +7,7 @@ import { wireEgress } from "../egress/wire.ts";
 import { wireFirewall } from "../firewall/wire.ts";
 import { wireIngress } from "../ingress/wire.ts";
 import { wireInterfaces } from "../interfaces/wire.ts";
-import { InheritedState } from "../model/restart-barrier.ts";
+import { RestartBarrier } from "../model/restart-barrier.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { wireNetworks } from "../networks/wire.ts";
 import { wirePolicy } from "../policy/wire.ts";
@@ -25,7 +25,7 @@ export function wire(options: NetworksOptions, catalogue: Catalogue) {
     ...options,
     meter: options.meter ?? noMeter,
     netnsDirectory: join(options.execRoot, "netns"),
-    inherited: new InheritedState(options),
+    barrier: new RestartBarrier(options),
     catalogue,
     liveSandboxes: new Map<string, LiveSandbox>(),
   };

@@ -5,7 +5,7 @@ import { macFromIpv4, parseCidr, parseIp, parseMac } from "../../../../lib/base/
 import { silentLog } from "../../../../lib/base/log.ts";
 import { type Kernel, type KernelObject, objectKey } from "../../../kernel/mod.ts";
 import { type Endpoint, type Network, plainEndpoint } from "../../model/model.ts";
-import { InheritedState } from "../../model/restart-barrier.ts";
+import { RestartBarrier } from "../../model/restart-barrier.ts";
 import type { OverlayPeer, PeerTable } from "../../model/swarm.ts";
 import { noSourceGuard } from "../../testing/records.ts";
 import { openOverlayDriver } from "./mod.ts";
@@ -127,13 +127,13 @@ function world(options: { dataPath?: boolean; refuse?: (unit: string) => boolean
   };
   const host = { address: here };
   const swarm = () => ({ dataPath: options.dataPath === false ? undefined : { ...host, portHostOrder: 4789 } });
-  const inherited = new InheritedState({ peerTable: peers, clock });
-  inherited.recovered();
+  const barrier = new RestartBarrier({ kernel, peerTable: peers, clock, log: silentLog });
+  barrier.recovered();
   const driver = openOverlayDriver({
     kernel,
     sourceGuard: noSourceGuard,
     peers,
-    inherited,
+    barrier,
     swarm,
     netnsDirectory,
     clock,

@@ -7,7 +7,7 @@ import { rateLimitedWarn } from "../../../../lib/base/rate-limited-warn.ts";
 import type { Kernel, Netns } from "../../../kernel/mod.ts";
 import { type DataPath, isSameDataPath } from "../../model/data-path-address.ts";
 import type { Network } from "../../model/model.ts";
-import type { InheritedState } from "../../model/restart-barrier.ts";
+import type { RestartBarrier } from "../../model/restart-barrier.ts";
 import type { OverlayPeer, PeerTable, SwarmNetworks } from "../../model/swarm.ts";
 import { networkObjects, type OverlayHost, overlayNamespace, peerObjects } from "./desired.ts";
 import type { DirectPaths } from "./direct/mod.ts";
@@ -42,7 +42,7 @@ export interface InstalledOverlayDeps {
   readonly onPeer?: (network: Network, endpointId: string, peer: OverlayPeer | undefined) => void;
   readonly memberGuard?: SenderGuard;
   readonly hasStoredEndpoints?: (networkId: string) => boolean;
-  readonly inherited: Pick<InheritedState, "whenSweepable">;
+  readonly barrier: Pick<RestartBarrier, "whenSweepable">;
   readonly swarm: () => Pick<SwarmNetworks, "dataPath" | "hasTunnels">;
   /** The directory for namespace files, `<exec root>/netns`. Sandboxes have theirs there too. */
   readonly netnsDirectory: string;
@@ -117,7 +117,7 @@ export class InstalledOverlay {
       if (this.isUp) this.#sweep();
       else this.isSwept = true;
     };
-    if (!this.isSwept) this.#sweeping.use(deps.inherited.whenSweepable(network.id, onSweepable));
+    if (!this.isSwept) this.#sweeping.use(deps.barrier.whenSweepable(network.id, onSweepable));
   }
 
   /** A table that already has records reports them during this call. */

@@ -6,7 +6,7 @@ import { rateLimitedWarn } from "../../../../../lib/base/rate-limited-warn.ts";
 import { KeyedLoop } from "../../../../../lib/base/reconcile.ts";
 import { type Kernel, memberLogGroup, type PacketLogListener } from "../../../../kernel/mod.ts";
 import type { DataPath } from "../../../model/data-path-address.ts";
-import type { InheritedState } from "../../../model/restart-barrier.ts";
+import type { RestartBarrier } from "../../../model/restart-barrier.ts";
 import type { GuardedOverlay, SenderGuard } from "../mod.ts";
 import { type Members, memberObjects, membersTableName, parseMembersListing } from "./members-table.ts";
 import type { RemoteHosts } from "./remote-hosts.ts";
@@ -16,7 +16,7 @@ interface MemberGuardDeps extends SourceChallengeDeps {
   readonly remoteHosts: Pick<RemoteHosts, "hosts" | "hostsOn" | "endpointsOn">;
   readonly kernel: Pick<Kernel, "reconcile" | "nftCounters" | "peers" | "watchPacketLog">;
   readonly peerChanges: Pick<Hub<void>, "listen">;
-  readonly inherited: Pick<InheritedState, "isRecovered" | "whenSweepable">;
+  readonly barrier: Pick<RestartBarrier, "isRecovered" | "whenSweepable">;
 }
 
 /** The elements of the table that an earlier process has left. */
@@ -66,12 +66,12 @@ export class MemberGuard implements SenderGuard, AsyncDisposable {
   }
 
   async add({ id, ns, vnis }: GuardedOverlay, dataPath: DataPath): Promise<void> {
-    const { kernel, inherited } = this.#deps;
+    const { kernel, barrier } = this.#deps;
     if (this.#overlays.has(id) && isDeepStrictEqual(dataPath, this.#dataPath)) return;
     this.#dataPath = dataPath;
 
     if (!this.#overlays.has(id)) {
-      const isInUse = !inherited.isRecovered && kernel.peers(ns).length > 0;
+      const isInUse = !barrier.isRecovered && kernel.peers(ns).length > 0;
       this.#overlays.set(id, { vnis, isGuarded: !isInUse });
       if (isInUse) this.#awaitMembers(id);
     }
@@ -95,7 +95,7 @@ export class MemberGuard implements SenderGuard, AsyncDisposable {
   }
 
   #awaitMembers(id: string): void {
-    const { inherited, clock, remoteHosts } = this.#deps;
+    const { barrier, clock, remoteHosts } = this.#deps;
     const waiting = new DisposableStack();
     this.#unsynced.set(id, waiting);
     const onAnswered = () => {
@@ -109,7 +109,7 @@ export class MemberGuard implements SenderGuard, AsyncDisposable {
       this.#challenge.ask(remoteHosts.hosts());
       waiting.use(clock.after(answeringMs, onAnswered));
     };
-    waiting.use(inherited.whenSweepable(id, onSynced));
+    waiting.use(barrier.whenSweepable(id, onSynced));
   }
 
   async #apply(signal: AbortSignal): Promise<void> {

@@ -8,7 +8,7 @@ import { silentLog } from "../../../../../lib/base/log.ts";
 import { Secret } from "../../../../../lib/base/secret.ts";
 import { type FakeKernel, type Kernel, openFakeKernel } from "../../../../kernel/mod.ts";
 import { type Endpoint, type Network, plainEndpoint } from "../../../model/model.ts";
-import { InheritedState } from "../../../model/restart-barrier.ts";
+import { RestartBarrier } from "../../../model/restart-barrier.ts";
 import type { OverlayPeer, PeerTable } from "../../../model/swarm.ts";
 import { noSourceGuard } from "../../../testing/records.ts";
 import { type OverlayDriver, openOverlayDriver } from "../mod.ts";
@@ -238,13 +238,13 @@ export class EncryptedWorld implements AsyncDisposable {
       announce: (...args) => kernel.announce(...args),
     };
     const peers = this.#peers();
-    const inherited = new InheritedState({ peerTable: peers, clock });
-    inherited.recovered();
+    const barrier = new RestartBarrier({ kernel, peerTable: peers, clock, log: silentLog });
+    barrier.recovered();
     return openOverlayDriver({
       kernel: watched as Kernel,
       sourceGuard: noSourceGuard,
       peers,
-      inherited,
+      barrier,
       swarm: () => ({ dataPath: { address: this.address, portHostOrder: 4789 } }),
       netnsDirectory: "/x/netns",
       clock,

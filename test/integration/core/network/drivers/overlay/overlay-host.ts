@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { type LinkInfo, openKernel } from "../../../../../../src/core/kernel/mod.ts";
 import { openOverlayDriver } from "../../../../../../src/core/network/drivers/overlay/mod.ts";
 import type { Endpoint, Network, OverlayPeer, PeerTable } from "../../../../../../src/core/network/mod.ts";
-import { InheritedState } from "../../../../../../src/core/network/model/restart-barrier.ts";
+import { RestartBarrier } from "../../../../../../src/core/network/model/restart-barrier.ts";
 import { noSourceGuard } from "../../../../../../src/core/network/testing/records.ts";
 import { systemClock } from "../../../../../../src/lib/base/clock.ts";
 import { messageOf } from "../../../../../../src/lib/base/errors.ts";
@@ -58,7 +58,7 @@ const driver = openOverlayDriver({
   kernel,
   sourceGuard: noSourceGuard,
   peers,
-  inherited: new InheritedState({ peerTable: peers, clock: systemClock }),
+  barrier: new RestartBarrier({ kernel, peerTable: peers, clock: systemClock, log }),
   swarm: () => ({ dataPath: { address: parseIp(address), portHostOrder: 4789 } }),
   netnsDirectory: directory,
   clock: systemClock,
