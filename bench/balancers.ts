@@ -65,7 +65,7 @@ export async function measureBalancers(size: {
     for (let task = 0; task < size.backends; task++) setBackend(discovery, service, task, false);
   }
   const first = join(directory, "s0");
-  await balancers.enter({ id: "s0", path: first, networks: [networkId] }, { isTakenOver: false }, signal);
+  await balancers.enter({ id: "s0", path: first, networks: [networkId] }, signal);
   await using asking = size.withQuestions ? await ask(kernel, names, { directory, sandbox: first }) : undefined;
   const measured = async (act: string, run: () => Promise<void>) => {
     await asking?.answers();
@@ -75,7 +75,7 @@ export async function measureBalancers(size: {
   const enter = async () => {
     for (let n = 1; n < size.sandboxes; n++) {
       const path = join(directory, `s${n}`);
-      await balancers.enter({ id: `s${n}`, path, networks: [networkId] }, { isTakenOver: false }, signal);
+      await balancers.enter({ id: `s${n}`, path, networks: [networkId] }, signal);
       await new Promise(setImmediate);
     }
   };

@@ -15,12 +15,13 @@ export type ClusterPart = ReturnType<typeof wireCluster>;
 export function wireCluster(
   parts: Host & PolicyPart & DriversPart & NetworksPart & ServicesPart & IngressPart & SandboxesPart,
 ) {
-  const { catalogue, balancers, followers, mesh } = parts;
+  const { catalogue, barrier, balancers, followers, mesh } = parts;
   const drainAcks = new DrainAcks({
     ...parts,
     isOwn: (id) => catalogue.endpoint(id) !== undefined,
     inForce: async (networkId) => {
-      await balancers.inForce(networkId);
+      await barrier.released(networkId);
+      await balancers.settled();
       await mesh.inForce(networkId);
     },
     diverted: (networkId, endpointId) => followers.diverted(networkId, endpointId),

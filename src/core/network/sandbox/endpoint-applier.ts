@@ -113,7 +113,7 @@ export class EndpointApplier implements Disposable {
       // In a sandbox that is taken over, programs may have changed these chains, so they are left as they are.
       if (live.fresh.size > 0) this.#offerDnsChains(live);
       crashPoint("sandbox.settle");
-      if (live.kind === "container") await this.#deps.balancers.enter(balanced(live, next), { isTakenOver }, signal);
+      if (live.kind === "container") await this.#deps.balancers.enter(balanced(live, next), signal);
       if (live.kind === "container" && live.fresh.size > 0) await this.#names.whenCurrent(next, signal);
       const hasNameServers = hasResolver && live.upstreams.some(({ from }) => from !== "host");
       await this.#deps.egress.enter(

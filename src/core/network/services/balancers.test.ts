@@ -59,7 +59,7 @@ async function open({ isTakenOver = false } = {}) {
   };
   const synced = new Hub<void>();
   const barrier = new RestartBarrier({
-    kernel,
+    kernel: { reconcile },
     peerTable: { whenSynced: (_id, listener) => synced.listen(listener) },
     clock: systemClock,
     log: silentLog,
@@ -74,7 +74,8 @@ async function open({ isTakenOver = false } = {}) {
     clock: { ...systemClock, after },
     log: silentLog,
   });
-  await balancers.enter({ id: "client", path: ns.path, networks: ["n"] }, { isTakenOver }, signal);
+  using _adoption = isTakenOver ? barrier.adopt("client") : undefined;
+  await balancers.enter({ id: "client", path: ns.path, networks: ["n"] }, signal);
   return {
     services,
     balancers,

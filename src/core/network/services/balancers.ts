@@ -1,12 +1,11 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../lib/base/clock.ts";
-import { Condition } from "../../../lib/base/condition.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import { canWriteHeaders, type Kernel, type KernelObject, type Netns, type Translation } from "../../kernel/mod.ts";
-import type { RestartBarrier } from "../model/restart-barrier.ts";
+import type { LearntUnit, RestartBarrier } from "../model/restart-barrier.ts";
 import type { PeerTable } from "../model/swarm.ts";
 import { BalancedFamily } from "./balanced-family.ts";
 import { balancerTable, overIpv6 } from "./balancer-table.ts";
@@ -19,7 +18,7 @@ interface BalancersDeps {
   readonly services: ServiceTable;
   readonly declared: Pick<DeclaredServices, "changes" | "permanentIps" | "isHeld">;
   readonly peerTable: Pick<PeerTable, "watchAbandoned">;
-  readonly barrier: RestartBarrier;
+  readonly barrier: Pick<RestartBarrier, "openUnit">;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -36,8 +35,9 @@ export interface BalancedSandbox {
 
 interface Client {
   sandbox: BalancedSandbox;
-  /** Set after a restart: the old table stays until all its networks are replaceable. */
-  isInherited: boolean;
+  readonly unit: LearntUnit;
+  /** False until the kernel has the unit's objects for the first time. */
+  isApplied: boolean;
   hasTable: boolean;
   /** Backends whose flows are to be balanced again. */
   cuts: Set<IpAddress>;
@@ -51,7 +51,6 @@ interface BalancedNetwork {
   readonly clients: Set<string>;
   readonly changed: Map<string, ServiceState>;
   readonly subscriptions: readonly Disposable[];
-  isReplaceable: boolean;
   readonly families: Readonly<Record<IpFamily, BalancedFamily>>;
 }
 
@@ -68,8 +67,6 @@ export class Balancers implements AsyncDisposable {
   /** Cuts connections in sandboxes, once new ones go elsewhere in all of them. */
   readonly #cutting: KeyedLoop<string>;
   #computing: Promise<void> | undefined;
-  /** Resolves when a table may have been released. A new promise replaces it then. */
-  readonly #released = new Condition();
 
   constructor(deps: BalancersDeps) {
     this.#deps = deps;
@@ -96,25 +93,12 @@ export class Balancers implements AsyncDisposable {
     });
   }
 
-  /** Adds a sandbox on these networks. Resolves when its table is up to date, or when the old one is kept. */
-  async enter(
-    sandbox: BalancedSandbox,
-    options: { readonly isTakenOver: boolean },
-    signal: AbortSignal,
-  ): Promise<void> {
-    const known = this.#clients.get(sandbox.id);
-    if (known === undefined && sandbox.networks.length === 0) return;
-    const client = known ?? {
-      sandbox,
-      isInherited: options.isTakenOver,
-      hasTable: false,
-      cuts: new Set(),
-      hasStaleFlows: options.isTakenOver,
-      resets: new Set(),
-    };
+  /** Adds a sandbox on these networks. Resolves when its table is up to date, or is held back. */
+  async enter(sandbox: BalancedSandbox, signal: AbortSignal): Promise<void> {
+    if (!this.#clients.has(sandbox.id) && sandbox.networks.length === 0) return;
+    const client = this.#clients.getOrInsertComputed(sandbox.id, () => this.#newClient(sandbox));
     const left = client.sandbox.networks.filter((id) => !sandbox.networks.includes(id));
     client.sandbox = sandbox;
-    this.#clients.set(sandbox.id, client);
     for (const id of left) this.#leaveNetwork(sandbox.id, id);
     for (const id of sandbox.networks) this.#network(id).clients.add(sandbox.id);
     this.#compute();
@@ -129,7 +113,7 @@ export class Balancers implements AsyncDisposable {
     this.#clients.delete(sandboxId);
     this.#tables.forget(sandboxId);
     for (const id of client.sandbox.networks) this.#leaveNetwork(sandboxId, id);
-    this.#notifyReleased();
+    client.unit.close();
     await this.#deps.kernel.reconcile(unitOf(sandboxId), [], signal);
   }
 
@@ -142,33 +126,33 @@ export class Balancers implements AsyncDisposable {
     }
   }
 
-  /** Like `settled`, but also waits until no sandbox on the network uses a table from before the restart. */
-  async inForce(networkId: string): Promise<void> {
-    // Before that it is not known which containers exist.
-    await this.#deps.barrier.released(networkId);
-    for (await this.settled(); this.#hasInheritedTable(networkId); await this.settled()) await this.#released.next();
-  }
-
-  #hasInheritedTable(networkId: string): boolean {
-    return [...(this.#networks.get(networkId)?.clients ?? [])].some(
-      (id) => this.#clients.get(id)?.isInherited === true,
-    );
-  }
-
-  #notifyReleased(): void {
-    this.#released.notify();
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     for (const { subscriptions } of this.#networks.values()) for (const one of subscriptions) one[Symbol.dispose]();
     this.#networks.clear();
     await Promise.all([this.#tables.stop(), this.#cutting.stop(), this.#computing]);
   }
 
+  #newClient(sandbox: BalancedSandbox): Client {
+    const repeat = () => {
+      client.hasStaleFlows = true;
+      this.#tables.mark([sandbox.id]);
+    };
+    const client: Client = {
+      sandbox,
+      unit: this.#deps.barrier.openUnit({ sandboxId: sandbox.id, repeat }),
+      isApplied: false,
+      hasTable: false,
+      cuts: new Set(),
+      hasStaleFlows: false,
+      resets: new Set(),
+    };
+    return client;
+  }
+
   #network(id: string): BalancedNetwork {
     const found = this.#networks.get(id);
     if (found !== undefined) return found;
-    const { services, declared, peerTable, barrier } = this.#deps;
+    const { services, declared, peerTable } = this.#deps;
     const subscriptions = [
       services.watch(id, (service) => {
         this.#networks.get(id)?.changed.set(service.serviceId, service);
@@ -177,12 +161,6 @@ export class Balancers implements AsyncDisposable {
       declared.changes.listen(({ networkId, serviceId }) => {
         if (networkId === id) this.#setPermanent(id, serviceId);
       }),
-      barrier.whenKnown(id, () => {
-        const network = this.#networks.get(id);
-        if (network === undefined) return;
-        network.isReplaceable = true;
-        this.#tables.mark(network.clients);
-      }),
     ];
     const abandoned = peerTable.watchAbandoned?.(id, (task) => this.#resetSoon(id, addressesOf(task)));
     if (abandoned !== undefined) subscriptions.push(abandoned);
@@ -190,7 +168,6 @@ export class Balancers implements AsyncDisposable {
       clients: new Set(),
       changed: new Map(services.services(id).map((service) => [service.serviceId, service])),
       subscriptions,
-      isReplaceable: false,
       families: { 4: new BalancedFamily(4), 6: new BalancedFamily(6) },
     };
     this.#networks.set(id, network);
@@ -249,37 +226,30 @@ export class Balancers implements AsyncDisposable {
   }
 
   async #apply(client: Client, signal: AbortSignal): Promise<void> {
-    const { kernel } = this.#deps;
     const { id, path, networks, hasIpv6 } = client.sandbox;
-    if (client.isInherited && !this.#mayRelease(client)) return;
     const ns: Netns = { path };
-    const objects: KernelObject[] = [{ kind: "netns", path }];
+    const tables: KernelObject[] = [{ kind: "netns", path }];
+    const elements: KernelObject[] = [];
     for (const family of hasIpv6 ? ([4, 6] as const) : ([4] as const)) {
-      const table = balancerTable(family, { writesHeaders: canWriteHeaders(kernel) });
-      objects.push({ kind: "nft-table", ns, table });
+      const table = balancerTable(family, { writesHeaders: canWriteHeaders(this.#deps.kernel) });
+      tables.push({ kind: "nft-table", ns, table });
       for (const name of networks) {
         const parts = this.#networks.get(name)?.families[family].parts;
         if (parts === undefined || parts.size === 0) continue;
-        objects.push({ kind: "nft-elements", ns, group: { family: table.family, table: table.name, name, parts } });
+        elements.push({ kind: "nft-elements", ns, group: { family: table.family, table: table.name, name, parts } });
       }
     }
-    const isBalanced = client.hasTable || objects.some(({ kind }) => kind === "nft-elements");
-    // The content of an old table is unknown, so it is replaced, or removed if nothing is balanced.
-    if (isBalanced || client.isInherited) await kernel.reconcile(unitOf(id), objects, signal);
-    if (!isBalanced && client.isInherited) await kernel.reconcile(unitOf(id), [], signal);
-    const wasInherited = client.isInherited;
-    client.isInherited = false;
+
+    const isBalanced = client.hasTable || elements.length > 0;
+    const objects = isBalanced ? [...tables, ...elements] : [];
+    client.isApplied = await client.unit.reconcile({ name: unitOf(id), networks, objects, tables }, signal);
+    if (!client.isApplied) return;
     client.hasTable = isBalanced;
     if (client.hasStaleFlows || client.cuts.size > 0) this.#cutting.mark([id]);
-    if (wasInherited) this.#notifyReleased();
   }
 
   #isStale({ sandbox }: Client, flow: Translation): boolean {
     return sandbox.networks.some((id) => this.#networks.get(id)?.families[familyOf(flow.address)].isStale(flow));
-  }
-
-  #mayRelease({ sandbox }: Client): boolean {
-    return sandbox.networks.every((id) => this.#networks.get(id)?.isReplaceable !== false);
   }
 
   #isBackend({ sandbox }: Client, ip: IpAddress): boolean {
@@ -293,7 +263,7 @@ export class Balancers implements AsyncDisposable {
     const { cuts, hasStaleFlows, resets } = client;
     client.resets = new Set();
     // An outdated table would send the flows to the same backends again.
-    if (!client.isInherited && !this.#tables.refused.has(id)) {
+    if (client.isApplied && !this.#tables.refused.has(id)) {
       client.cuts = new Set();
       client.hasStaleFlows = false;
       await flushFlows(flush, cuts);
