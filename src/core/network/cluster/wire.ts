@@ -22,7 +22,7 @@ export function wireCluster(
     inForce: async (networkId) => {
       await barrier.released(networkId);
       await balancers.settled();
-      await mesh.inForce(networkId);
+      await mesh.settle();
     },
     diverted: (networkId, endpointId) => followers.diverted(networkId, endpointId),
   });

@@ -25,7 +25,7 @@ export class Ipv6Error extends Error {
 
 const unit = "mesh/sandbox";
 /** Stands for the ports of the process before a restart, until they are known again. */
-const inherited = "inherited";
+const unknownPorts = "unknown";
 
 /** Keeps the objects that all published ports of this node share. The part for IPv6 exists only while a port uses it. */
 export class MeshEntry {
@@ -48,7 +48,7 @@ export class MeshEntry {
     this.#near = near;
     const links = this.#deps.kernel.links({ path: this.#sandbox.path });
     if (links.some(({ name }) => name === ipv6Uplink.sandbox.link)) {
-      await this.useIpv6(inherited, signal).catch((error: unknown) => {
+      await this.useIpv6(unknownPorts, signal).catch((error: unknown) => {
         if (!(error instanceof Ipv6Error)) throw error;
         // The ports that need it try again.
         this.#deps.log.warn("cannot keep IPv6 clients in the routing mesh", { error });
@@ -105,8 +105,8 @@ export class MeshEntry {
   }
 
   /** Called when every port of this process has said whether it uses IPv6. */
-  releaseInherited(signal: AbortSignal): Promise<void> {
-    return this.releaseIpv6(inherited, signal);
+  sweep(signal: AbortSignal): Promise<void> {
+    return this.releaseIpv6(unknownPorts, signal);
   }
 
   /** Removes all objects. Idempotent. */

@@ -180,7 +180,7 @@ test("nothing is changed before others have sent what they know; what is gone by
     "0x06000099 . 0 : 10.0.0.9",
     "0x06008080 . 0 : 10.0.0.5",
   ]);
-  const inForce = second.mesh.inForce("n");
+  const inForce = second.barrier.released("n").then(() => second.mesh.settle());
   assert.equal(await Promise.race([inForce, new Promise((resolve) => setImmediate(resolve, "not yet"))]), "not yet");
   second.sync();
   await inForce;

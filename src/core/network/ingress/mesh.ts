@@ -1,12 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../lib/base/clock.ts";
-import { Condition } from "../../../lib/base/condition.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
 import type { Cidr } from "../../../lib/base/ip.ts";
 import { Pacer } from "../../../lib/base/pacer.ts";
 import { portsPerBlock } from "../model/port-blocks.ts";
-import type { RestartBarrier } from "../model/restart-barrier.ts";
+import type { LearntUnit, RestartBarrier } from "../model/restart-barrier.ts";
 import type { PeerTable } from "../model/swarm.ts";
 import { flushFlowsIn } from "../portmapping/flush-flows.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
@@ -16,25 +15,25 @@ import { hasSameInterfaces, type MeshSandbox } from "./mesh-sandbox.ts";
 import type { MeshContext, PortBlockDeps } from "./port-block.ts";
 import { PortBlocks } from "./port-blocks.ts";
 import { portLimitOf } from "./port-limit.ts";
-import { PortOwners } from "./port-owners.ts";
+import { type KeysByBlock, PortOwners } from "./port-owners.ts";
 import { cutClosedFlows, type PublishedMeshPort } from "./published-port.ts";
 import { TaskSubnets } from "./task-subnets.ts";
 
 export interface MeshDeps extends EntryDeps, PortBlockDeps {
   readonly services: ServiceTable;
   readonly peerTable: PeerTable;
-  readonly barrier: RestartBarrier;
+  readonly barrier: Pick<RestartBarrier, "openUnit" | "sweep">;
   readonly clock: Clock;
 }
 
 /** A port that this node could not publish. */
 type RefusedMeshPort = Pick<PublishedMeshPort, "port" | "service" | "hostRanges"> & { readonly reason: string };
 
-interface Opened extends MeshContext {
+interface Opened extends Pick<MeshContext, "entry" | "owners" | "flows" | "subnets"> {
   readonly networkId: string;
+  sandbox: MeshSandbox;
   readonly stack: DisposableStack;
-  /** Whether the kernel still has the state from before the restart. */
-  isInherited: boolean;
+  readonly unit: LearntUnit;
   readonly ports: PortBlocks;
 }
 
@@ -44,14 +43,11 @@ interface Opened extends MeshContext {
  */
 export class RoutingMesh implements AsyncDisposable {
   readonly #deps: MeshDeps;
-  readonly #closed = new AbortController();
   #opened: Opened | undefined;
   /** The mesh that is being closed, or could not be closed yet. */
   #closing: Opened | undefined;
   /** The latest entry, also while it is being opened or closed. */
   #entry: MeshEntry | undefined;
-  /** Resolves when old state may have been released. A new promise replaces it then. */
-  readonly #released = new Condition();
 
   constructor(deps: MeshDeps) {
     this.#deps = deps;
@@ -92,7 +88,7 @@ export class RoutingMesh implements AsyncDisposable {
       this.#closing = this.#opened;
       this.#opened = undefined;
       this.#closing.stack.dispose();
-      this.#notifyReleased();
+      this.#closing.unit.close();
     }
     const closing = this.#closing;
     if (closing?.networkId !== networkId) return;
@@ -133,19 +129,7 @@ export class RoutingMesh implements AsyncDisposable {
     await this.#opened?.flows.cutPending();
   }
 
-  /** Like `settle`, but also waits until the network's ports do not use state from before the restart. */
-  async inForce(networkId: string): Promise<void> {
-    await this.#deps.barrier.released(networkId);
-    while (this.#opened?.networkId === networkId && this.#opened.isInherited) await this.#released.next();
-    await this.settle();
-  }
-
-  #notifyReleased(): void {
-    this.#released.notify();
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closed.abort(new Error("closed"));
     const opened = this.#opened;
     this.#opened = undefined;
     opened?.stack.dispose();
@@ -155,58 +139,46 @@ export class RoutingMesh implements AsyncDisposable {
   #follow({ networkId, sandbox, entry }: Pick<Opened, "networkId" | "sandbox" | "entry">): void {
     const { kernel, services, peerTable, barrier, hostPorts } = this.#deps;
     const stack = new DisposableStack();
-    const context: MeshContext = {
-      sandbox,
-      entry,
-      owners: new PortOwners(),
-      flows: stack.use(new MeshFlows(this.#deps, sandbox, (): Promise<void> => ports.settle())),
-      subnets: new TaskSubnets({ kernel, entry, path: sandbox.path }),
-      pacer: new Pacer(portsPerBlock),
-    };
-    const ports = new PortBlocks(this.#deps, context);
-    // The blocks share this object, so they see a change of its sandbox.
-    const opened: Opened = Object.assign(context, { networkId, stack, isInherited: true, ports });
+    const owners = new PortOwners();
+    const flows = stack.use(new MeshFlows(this.#deps, sandbox, (): Promise<void> => ports.settle()));
+    const subnets = new TaskSubnets({ kernel, entry, path: sandbox.path });
+    const parts = { entry, owners, flows, subnets, pacer: new Pacer(portsPerBlock) };
+    const ports = new PortBlocks(this.#deps, { ...parts, sandbox: () => opened.sandbox });
+    const unit = barrier.openUnit({ repeat: () => mark(opened, owners.keys()) });
+    const opened: Opened = { ...parts, networkId, sandbox, stack, unit, ports };
     this.#opened = opened;
-    stack.use(services.watch(networkId, (service) => this.#changed(opened, service)));
-    for (const service of services.services(networkId)) this.#changed(opened, service);
+
+    const onChange = (service: ServiceState) => {
+      flows.changed(service);
+      mark(opened, owners.put(service));
+    };
+    // Without any service the mesh wants no ports, and must say that too.
+    mark(opened, []);
+    stack.use(services.watch(networkId, onChange));
+    for (const service of services.services(networkId)) onChange(service);
     stack.use(hostPorts.limitChanges.listen(() => ports.markLimited()));
-    stack.use(peerTable.watchAbandoned?.(networkId, (task) => opened.flows.abandoned(task)));
-    stack.use(barrier.whenKnown(networkId, () => this.#release(opened)));
-    stack.use(barrier.whenSweepable(networkId, () => void this.#sweep(opened))); // logs its own failure
+    stack.use(peerTable.watchAbandoned?.(networkId, (task) => flows.abandoned(task)));
+    stack.use(barrier.sweep(networkId, (signal) => this.#sweep(opened, signal)));
   }
 
   /** The ports' neighbour entries and relays name the sandbox's interface. */
   #moveTo(opened: Opened, sandbox: MeshSandbox): void {
     const hasMoved = !isDeepStrictEqual(opened.sandbox.ingress, sandbox.ingress);
     opened.sandbox = sandbox;
-    if (hasMoved && !opened.isInherited) opened.ports.mark(opened.owners.keys());
+    if (hasMoved) mark(opened, opened.owners.keys());
   }
 
-  #release(opened: Opened): void {
-    opened.isInherited = false;
-    opened.ports.mark(opened.owners.keys());
-    this.#notifyReleased();
-  }
-
-  #changed(opened: Opened, service: ServiceState): void {
-    const ports = opened.owners.put(service);
-    opened.flows.changed(service);
-    if (!opened.isInherited) opened.ports.mark(ports);
-  }
-
-  async #sweep(opened: Opened): Promise<void> {
-    const { kernel, log } = this.#deps;
+  async #sweep({ sandbox, entry, flows, ports }: Opened, signal: AbortSignal): Promise<void> {
     await this.settle();
-    if (opened.stack.disposed) return;
-    try {
-      for (const ns of ["host", { path: opened.sandbox.path }] as const)
-        await kernel.sweepPeers(ns, this.#closed.signal);
-      if (!opened.stack.disposed) await opened.entry.releaseInherited(this.#closed.signal);
-      await opened.flows.cutForgotten();
-      await cutClosedFlows(opened.flows, opened.ports.published());
-      crashPoint("mesh.sweep");
-    } catch (error) {
-      if (!opened.stack.disposed) log.warn("cannot remove stale published ports", { error });
-    }
+    for (const ns of ["host", { path: sandbox.path }] as const) await this.#deps.kernel.sweepPeers(ns, signal);
+    signal.throwIfAborted();
+    await entry.sweep(signal);
+    await flows.cutForgotten();
+    await cutClosedFlows(flows, ports.published());
+    crashPoint("mesh.sweep");
   }
+}
+
+function mark({ networkId, unit, ports }: Opened, keys: readonly KeysByBlock[]): void {
+  unit.change([networkId], () => ports.mark(keys));
 }

@@ -94,11 +94,6 @@ export class NodeMesh implements AsyncDisposable {
     return this.#mesh.sandbox !== undefined;
   }
 
-  /** Resolves when connections to the network's published ports follow the service table. */
-  inForce(networkId: string): Promise<void> {
-    return this.#mesh.inForce(networkId);
-  }
-
   /** Resolves when every change seen so far is in the kernel. */
   async settle(): Promise<void> {
     await this.#mesh.settle();

@@ -41,7 +41,7 @@ export interface PortBlockDeps extends ReservationDeps {
 
 /** The parts that all blocks of one ingress network share. */
 export interface MeshContext {
-  sandbox: MeshSandbox;
+  readonly sandbox: () => MeshSandbox;
   readonly entry: MeshEntry;
   readonly owners: PortOwners;
   readonly flows: MeshFlows;
@@ -223,7 +223,7 @@ export class PortBlock {
   /** Records the opening ports as published, and returns the objects of the whole block. */
   #plan({ opening, closing }: Pass): readonly KernelObject[] {
     const { obeyingFamilies } = this.#deps;
-    const { sandbox } = this.#context;
+    const sandbox = this.#context.sandbox();
     const formerServices = [...opening.keys(), ...closing].map((key) => this.published.get(key)?.service);
     const changed = new Set([...formerServices, ...opening.values().map(({ service }) => service)]);
     const wanted = new Map<string, ReservedMeshPort>([...this.published, ...opening]);
@@ -252,7 +252,7 @@ export class PortBlock {
     const isOrWasLimited = isLimited(next) || (before !== undefined && isLimited(before));
     if (isOrWasLimited) await hostPorts.release(next.holder, next.bindings);
 
-    const relay = { ipv4: this.#context.sandbox.uplink.address, ipv6: undefined, hooks: this.#relayHooks };
+    const relay = { ipv4: this.#context.sandbox().uplink.address, ipv6: undefined, hooks: this.#relayHooks };
     await hostPorts.serve(next.holder, relays ? relay : undefined);
   }
 
@@ -262,7 +262,7 @@ export class PortBlock {
     return {
       connector: (client) => {
         const port = this.published.get(key);
-        return port && connectToProxy(client, { ...port, kernel, sandbox: this.#context.sandbox, catalogue });
+        return port && connectToProxy(client, { ...port, kernel, sandbox: this.#context.sandbox(), catalogue });
       },
       // Datagrams wait in the socket while the port is programmed. The relay would hide their clients from the task.
       acceptsFlow: (source) => this.published.get(key)?.ipv6 !== "direct" || isLoopback(source) || isLinkLocal(source),

@@ -48,6 +48,7 @@ export interface World {
   readonly kernel: ReturnType<typeof openFakeKernel>;
   readonly services: ServiceTable;
   readonly mesh: RoutingMesh;
+  readonly barrier: RestartBarrier;
   readonly taken: Set<string>;
   sync(): void;
 }
@@ -113,7 +114,7 @@ export async function open(
   const sync = () => {
     for (const listener of synced.splice(0)) listener();
   };
-  return { kernel, services, mesh, taken, sync, hostPorts, advanceInTurns };
+  return { kernel, services, mesh, barrier, taken, sync, hostPorts, advanceInTurns };
 }
 
 export const host = { family: "ip", name: "weft" } as const;
