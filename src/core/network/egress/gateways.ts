@@ -38,7 +38,7 @@ interface EgressGatewaysDeps {
   readonly hostTable: EgressHostTable;
   readonly records: EndpointRecords;
   readonly settings: Pick<SettingsTable, "get" | "changes">;
-  readonly barrier: Pick<RestartBarrier, "whenSweepable">;
+  readonly barrier: Pick<RestartBarrier, "sweep">;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -51,7 +51,7 @@ export class EgressGateways implements AsyncDisposable {
   readonly #loop: KeyedLoop<string>;
   readonly #listening = new DisposableStack();
   #wanted = new Map<string, EgressGateway>();
-  /** The gateways for which something may exist in the kernel, each with the wait before inherited users are removed. */
+  /** The gateways for which something may exist in the kernel, each with the sweep of its users. */
   readonly #opened = new Map<string, Disposable | undefined>();
 
   constructor(deps: EgressGatewaysDeps) {
@@ -125,11 +125,8 @@ export class EgressGateways implements AsyncDisposable {
     await kernel.reconcile(unitOf(id), gatewayObjects(ns, { uplink: uplink.interfaceName, users }), signal);
     const name = isActive ? addressGatewayName(address) : passiveGatewayName(address);
     if (sandbox.endpoints[0]?.containerName !== name) await containers.rename(id, name);
-    const sweep = () =>
-      void kernel
-        .sweepPeers(ns, signal)
-        .catch((error: unknown) => this.#deps.log.warn("cannot remove a stale egress gateway", { error }));
-    this.#opened.set(id, this.#opened.get(id) ?? barrier.whenSweepable(networkId, sweep));
+    const sweep = (until: AbortSignal) => kernel.sweepPeers(ns, until);
+    this.#opened.set(id, this.#opened.get(id) ?? barrier.sweep(networkId, sweep));
   }
 
   #open({ id, address, networkId }: EgressGateway, signal: AbortSignal): Promise<Sandbox> {

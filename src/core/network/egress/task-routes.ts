@@ -5,7 +5,7 @@ import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import type { Kernel, KernelObject } from "../../kernel/mod.ts";
 import { onLinkSubnets, overlayNamespace, subnetFor, subnetsOf } from "../drivers/overlay/mod.ts";
 import type { Endpoint, Network } from "../model/model.ts";
-import type { RestartBarrier } from "../model/restart-barrier.ts";
+import type { LearntUnit, RestartBarrier } from "../model/restart-barrier.ts";
 import { connectsHosts } from "../model/scope.ts";
 import type { EndpointRecords } from "../services/endpoint-records.ts";
 import { chooseGateway, describeGateway, gatewayNameOf } from "./choose-gateway.ts";
@@ -17,7 +17,7 @@ interface EgressRoutesDeps {
   readonly kernel: Pick<Kernel, "reconcile" | "routes" | "flushConntrack">;
   readonly hostTable: EgressHostTable;
   readonly records: EndpointRecords;
-  readonly barrier: Pick<RestartBarrier, "whenKnown">;
+  readonly barrier: Pick<RestartBarrier, "openUnit">;
   readonly netnsDirectory: string;
   readonly clock: Clock;
   readonly log: Log;
@@ -42,9 +42,7 @@ interface Task {
   sandbox: EgressSandbox;
   names: readonly string[];
   gateway: IpAddress | undefined;
-  /** Networks whose records have not arrived since a restart. Meanwhile the previous gateway stays. */
-  readonly unsynced: Set<string>;
-  readonly subscriptions: DisposableStack;
+  readonly unit: LearntUnit;
 }
 
 /** These cover all addresses and are more specific than the default route, which stays for replies. */
@@ -74,11 +72,11 @@ export class EgressRoutes implements AsyncDisposable {
   }
 
   /** Follows a sandbox's endpoints. For a new one, call it before its process starts. Idempotent. */
-  async enter(sandbox: EgressSandbox, options: { readonly isTakenOver: boolean }, signal: AbortSignal): Promise<void> {
+  async enter(sandbox: EgressSandbox, signal: AbortSignal): Promise<void> {
     const { id, attached } = sandbox;
     const names = attached.map(({ endpoint }) => endpoint.request.task?.egress).find((one) => one !== undefined);
     if (names === undefined) return await this.leave(id, signal);
-    const task = this.#tasks.get(id) ?? this.#add(sandbox, options);
+    const task = this.#tasks.getOrInsertComputed(id, () => this.#newTask(sandbox));
     task.sandbox = sandbox;
     task.names = names;
     const local = attached.filter(({ network }) => !connectsHosts(network));
@@ -97,7 +95,7 @@ export class EgressRoutes implements AsyncDisposable {
   async leave(sandboxId: string, signal: AbortSignal): Promise<void> {
     const task = this.#tasks.get(sandboxId);
     if (task === undefined) return;
-    task.subscriptions.dispose();
+    task.unit.close();
     this.#tasks.delete(sandboxId);
     this.#loop.forget(sandboxId);
     await this.#deps.hostTable.set(sandboxId, [], signal);
@@ -121,34 +119,28 @@ export class EgressRoutes implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#listening[Symbol.dispose]();
-    for (const { subscriptions } of this.#tasks.values()) subscriptions.dispose();
     await this.#loop.stop();
   }
 
-  #add(sandbox: EgressSandbox, { isTakenOver }: { readonly isTakenOver: boolean }): Task {
+  /** A task starts with the gateway that its routes have. */
+  #newTask(sandbox: EgressSandbox): Task {
     const { kernel, barrier } = this.#deps;
-    const routes = isTakenOver ? kernel.routes({ path: sandbox.path }) : [];
+    const routes = kernel.routes({ path: sandbox.path });
     const gateway = routes.find(({ destination }) => destination.prefix === halves[0].prefix)?.gateway;
-    const unsynced = new Set(isTakenOver ? overlaysOf(sandbox).map(({ network }) => network.id) : []);
-    const task: Task = { sandbox, names: [], gateway, unsynced, subscriptions: new DisposableStack() };
-    this.#tasks.set(sandbox.id, task);
-    for (const networkId of [...unsynced]) {
-      const onSynced = () => {
-        unsynced.delete(networkId);
-        this.#loop.mark([sandbox.id]);
-      };
-      task.subscriptions.use(barrier.whenKnown(networkId, onSynced));
-    }
-    return task;
+    const unit = barrier.openUnit({ sandboxId: sandbox.id, repeat: () => this.#loop.mark([sandbox.id]) });
+    return { sandbox, names: [], gateway, unit };
   }
 
   async #route(id: string, signal: AbortSignal): Promise<void> {
     const task = this.#tasks.get(id);
     if (task === undefined) return;
     const { sandbox, names, gateway: current } = task;
-    const records = overlaysOf(sandbox).flatMap(({ network }) => this.#deps.records.on(network.id));
+    const networks = overlaysOf(sandbox).map(({ network }) => network.id);
+    const records = networks.flatMap((networkId) => this.#deps.records.on(networkId));
     const onLink = records.filter(({ address }) => overlayWith(sandbox, address) !== undefined);
-    if (task.unsynced.size === 0) task.gateway = chooseGateway(onLink, { names, current })?.address;
+    task.unit.change(networks, () => {
+      task.gateway = chooseGateway(onLink, { names, current })?.address;
+    });
     const objects = [...routeObjects(sandbox, task.gateway), ...(this.#queryRoute(task)?.objects ?? [])];
     await this.#deps.kernel.reconcile(unitOf(id), objects, signal);
   }

@@ -116,11 +116,7 @@ export class EndpointApplier implements Disposable {
       if (live.kind === "container") await this.#deps.balancers.enter(balanced(live, next), signal);
       if (live.kind === "container" && live.fresh.size > 0) await this.#names.whenCurrent(next, signal);
       const hasNameServers = hasResolver && live.upstreams.some(({ from }) => from !== "host");
-      await this.#deps.egress.enter(
-        { id: live.id, path: live.path, attached: next, hasNameServers },
-        { isTakenOver },
-        signal,
-      );
+      await this.#deps.egress.enter({ id: live.id, path: live.path, attached: next, hasNameServers }, signal);
       await this.#deps.policy.audit.enter(live, signal);
     } else for (const { endpoint } of next) live.applied.set(endpoint.id, endpoint);
     await this.#updateExternalConnectivity(live, next, signal);
