@@ -101,6 +101,7 @@ function world(options: { dataPath?: boolean; refuse?: (unit: string) => boolean
       calls.push(`sweep ${path}`);
       return [];
     },
+    sweepSecurity: async () => [],
     announce() {},
   } as Partial<Kernel> as Kernel;
   const peers: PeerTable = {
@@ -298,6 +299,7 @@ test("what an earlier life knew of peers is swept some time after the first exch
   const { driver, calls, synced, wait } = world({ refuse: (unit) => refusing && unit === "sweep" });
   const swept = () => calls.filter((call) => call.startsWith("sweep"));
   await driver.join(network(), endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
+  await driver.recovered();
   assert.equal(await wait(), 0, "not before gossip has spoken");
   synced();
   assert.deepEqual(swept(), []);

@@ -96,6 +96,7 @@ class Overlays implements OverlayDriver {
 
   async recovered(): Promise<void> {
     for (const [id, installed] of this.#installed) {
+      installed.sweepWhenKnown();
       if (!installed.awaitsEndpoints) continue;
       installed.awaitsEndpoints = false;
       await this.#mutex.run(id, () => installed.takeDownIfUnused(this.#closed.signal));

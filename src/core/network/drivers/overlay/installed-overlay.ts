@@ -42,7 +42,7 @@ export interface InstalledOverlayDeps {
   readonly onPeer?: (network: Network, endpointId: string, peer: OverlayPeer | undefined) => void;
   readonly memberGuard?: SenderGuard;
   readonly hasStoredEndpoints?: (networkId: string) => boolean;
-  readonly barrier: Pick<RestartBarrier, "whenSweepable">;
+  readonly barrier: Pick<RestartBarrier, "sweep">;
   readonly swarm: () => Pick<SwarmNetworks, "dataPath" | "hasTunnels">;
   /** The directory for namespace files, `<exec root>/netns`. Sandboxes have theirs there too. */
   readonly netnsDirectory: string;
@@ -61,8 +61,6 @@ interface Shared {
   readonly ensureTuning: (signal: AbortSignal) => Promise<void>;
 }
 
-const sweepRetryMs = 15_000;
-
 /**
  * An overlay that this host knows: its peers, and its namespace while it is up. Callers hold the network's lock for each
  * method that takes a signal.
@@ -79,15 +77,14 @@ export class InstalledOverlay {
   awaitsEndpoints: boolean;
   /** Whether this process has created its namespace. */
   isUp = false;
-  /** Whether the namespace has no peer entries of an earlier process. */
-  isSwept: boolean;
+  /** False while the namespace waits for the sweep of its peer entries. */
+  isSwept = true;
   readonly #deps: InstalledOverlayDeps & Shared;
   readonly #log: Log;
   #watch: Disposable;
   /** The form of the network by which peers were judged and the namespace was built. */
   #applied: Network;
-  /** The wait before inherited peer entries are removed. */
-  readonly #sweeping = new DisposableStack();
+  #sweeping: Disposable | undefined;
   /** The local end of its tunnels while peers are programmed. After an interrupted change it stays undefined. */
   #dataPath: DataPath | undefined;
 
@@ -99,7 +96,6 @@ export class InstalledOverlay {
     this.network = network;
     this.#applied = network;
     this.awaitsEndpoints = !encryption.isRecovered && deps.hasStoredEndpoints?.(network.id) === true;
-    this.isSwept = encryption.isRecovered;
     this.peers = new PeerSet({ floods: hasMulticast(network.spec) });
     this.security = parseOverlayOptions(network.spec.options).encrypted ? encryption.open(network) : undefined;
     this.programmer = new PeerProgrammer({
@@ -111,13 +107,6 @@ export class InstalledOverlay {
       security: this.security,
     });
     this.#watch = this.#watchPeers();
-
-    const onSweepable = () => {
-      // Recovery has removed the namespaces of networks that are not up.
-      if (this.isUp) this.#sweep();
-      else this.isSwept = true;
-    };
-    if (!this.isSwept) this.#sweeping.use(deps.barrier.whenSweepable(network.id, onSweepable));
   }
 
   /** A table that already has records reports them during this call. */
@@ -274,32 +263,28 @@ export class InstalledOverlay {
     await this.security?.stop();
   }
 
-  /** Removes the inherited entries of peers that are gone. */
-  #sweep(): void {
-    void this.#deps.mutex.run(this.network.id, () => this.#sweepPeers()); // logs its own failure
+  /** Removes the entries of peers that are gone, when the network is known. */
+  sweepWhenKnown(): void {
+    const { barrier, mutex } = this.#deps;
+    const { id } = this.network;
+    this.isSwept = false;
+    this.#sweeping = barrier.sweep(id, (signal) => mutex.run(id, () => this.#sweep(signal)));
   }
 
-  async #sweepPeers(): Promise<void> {
-    const { kernel, netnsDirectory, encryption, closed, clock, log } = this.#deps;
-    const { network } = this;
+  async #sweep(signal: AbortSignal): Promise<void> {
+    const { kernel, netnsDirectory, encryption } = this.#deps;
     await this.programmer.settle();
-    if (!this.isUp || this.#sweeping.disposed) return;
-    try {
-      const removed = await kernel.sweepPeers(overlayNamespace(network, netnsDirectory), closed);
-      this.isSwept = true;
-      if (removed.length > 0) log.info("removed stale peers", { network: network.id, entries: removed.length });
-      crashPoint("overlay.sweep");
-      await encryption.sweepIfDue();
-    } catch (error) {
-      if (this.#sweeping.disposed) return;
-      log.warn("cannot remove stale peers, trying again", { network: network.id, error });
-      this.#sweeping.use(clock.after(sweepRetryMs, () => this.#sweep()));
-    }
+    // Recovery has removed the namespaces of networks that are not up.
+    const removed = this.isUp ? await kernel.sweepPeers(overlayNamespace(this.network, netnsDirectory), signal) : [];
+    this.isSwept = true;
+    if (removed.length > 0) this.#log.info("removed stale peers", { entries: removed.length });
+    crashPoint("overlay.sweep");
+    await encryption.sweepIfDue();
   }
 
   /** Stops following peers and sweeping. The kernel keeps its entries. */
   stopWatching(): void {
     this.#watch[Symbol.dispose]();
-    this.#sweeping.dispose();
+    this.#sweeping?.[Symbol.dispose]();
   }
 }
