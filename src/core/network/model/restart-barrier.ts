@@ -151,11 +151,6 @@ export class RestartBarrier {
     return stack;
   }
 
-  /** For the units that still wait by themselves. */
-  whenSweepable(networkId: string, listener: () => void): Disposable {
-    return this.sweep(networkId, async () => listener());
-  }
-
   /** Resolves when no unit on the network is held back. Before recovery has ended, it is not known which units exist. */
   async released(networkId: string): Promise<void> {
     const isHeld = () => this.#held.values().some((networks) => networks.includes(networkId));

@@ -16,7 +16,7 @@ interface MemberGuardDeps extends SourceChallengeDeps {
   readonly remoteHosts: Pick<RemoteHosts, "hosts" | "hostsOn" | "endpointsOn">;
   readonly kernel: Pick<Kernel, "reconcile" | "nftCounters" | "peers" | "watchPacketLog">;
   readonly peerChanges: Pick<Hub<void>, "listen">;
-  readonly barrier: Pick<RestartBarrier, "isRecovered" | "whenSweepable">;
+  readonly barrier: Pick<RestartBarrier, "isRecovered" | "sweep">;
 }
 
 /** The elements of the table that an earlier process has left. */
@@ -41,11 +41,11 @@ export class MemberGuard implements SenderGuard, AsyncDisposable {
   readonly #loop: KeyedLoop<string>;
   readonly #warn: Log["warn"];
   readonly #stack = new DisposableStack();
-  /** An overlay is not `isGuarded` yet if it has had traffic without the table, from senders that are not known. */
-  readonly #overlays = new Map<string, { readonly vnis: readonly number[]; isGuarded: boolean }>();
+  /** The VNIs of each overlay. */
+  readonly #overlays = new Map<string, readonly number[]>();
   /** The members, each with the other addresses from which it has answered. */
   readonly #sources = new Map<IpAddress, readonly IpAddress[]>();
-  /** The overlays of an earlier process whose members are not all known yet. */
+  /** The overlays that have had traffic from senders that are not known yet. They stay as the table has them. */
   readonly #unsynced = new Map<string, Disposable>();
   #earlier: Earlier | undefined;
   #dataPath: DataPath | undefined;
@@ -72,8 +72,9 @@ export class MemberGuard implements SenderGuard, AsyncDisposable {
 
     if (!this.#overlays.has(id)) {
       const isInUse = !barrier.isRecovered && kernel.peers(ns).length > 0;
-      this.#overlays.set(id, { vnis, isGuarded: !isInUse });
-      if (isInUse) this.#awaitMembers(id);
+      this.#overlays.set(id, vnis);
+      const sweep = (signal: AbortSignal) => this.#sweep(id, signal);
+      if (isInUse) this.#unsynced.set(id, barrier.sweep(id, sweep));
     }
     this.#loop.mark([unit]);
     await this.#loop.settle();
@@ -94,22 +95,12 @@ export class MemberGuard implements SenderGuard, AsyncDisposable {
     this.#packetLog?.[Symbol.dispose]();
   }
 
-  #awaitMembers(id: string): void {
-    const { barrier, clock, remoteHosts } = this.#deps;
-    const waiting = new DisposableStack();
-    this.#unsynced.set(id, waiting);
-    const onAnswered = () => {
-      this.#unsynced.delete(id);
-      waiting.dispose();
-      const overlay = this.#overlays.get(id);
-      if (overlay !== undefined) overlay.isGuarded = true;
-      this.#loop.mark([unit]);
-    };
-    const onSynced = () => {
-      this.#challenge.ask(remoteHosts.hosts());
-      waiting.use(clock.after(answeringMs, onAnswered));
-    };
-    waiting.use(barrier.whenSweepable(id, onSynced));
+  async #sweep(id: string, signal: AbortSignal): Promise<void> {
+    const { clock, remoteHosts } = this.#deps;
+    this.#challenge.ask(remoteHosts.hosts());
+    await clock.sleep(answeringMs, signal);
+    this.#unsynced.delete(id);
+    this.#loop.mark([unit]);
   }
 
   async #apply(signal: AbortSignal): Promise<void> {
@@ -135,14 +126,14 @@ export class MemberGuard implements SenderGuard, AsyncDisposable {
   }
 
   #members(hosts: ReadonlySet<IpAddress>, earlier: Earlier): Members {
-    const isInheriting = this.#unsynced.size > 0;
-    const guarded = [...this.#overlays.values()].flatMap(({ vnis, isGuarded }) => (isGuarded ? vnis : []));
-    const sources = new Set([...this.#sources.values(), isInheriting ? earlier.addresses : []].flat());
+    const unswept = this.#unsynced.size > 0 ? earlier : { addresses: [], vnis: [] };
+    const guarded = [...this.#overlays].flatMap(([id, vnis]) => (this.#unsynced.has(id) ? [] : vnis));
+    const sources = new Set([...this.#sources.values(), unswept.addresses].flat());
     return {
       hosts,
       sources,
       destinations: new Set([...this.#deps.remoteHosts.hosts(), ...sources]),
-      vnis: new Set([...guarded, ...(isInheriting ? earlier.vnis : [])]),
+      vnis: new Set([...guarded, ...unswept.vnis]),
     };
   }
 
