@@ -236,10 +236,9 @@ export function testsOf(home: string, changed: readonly string[]): readonly stri
 export function findMisplacedTests(home: string): readonly string[] {
   const files = allFiles(home).filter((file) => file.startsWith("test/"));
   const isSubject = (folder: string) => folder !== "." && existsSync(`${home}src/${folder}`);
-  const namesSources = (folder: string) => isSubject(folder) || Object.hasOwn(extraSubjects, folder);
   return [
     ...files
-      .filter((file) => mirrorsSources(file) && !namesSources(dirname(keyOf(file))))
+      .filter((file) => mirrorsSources(file) && !isSubject(dirname(keyOf(file))))
       .map((file) => `${file}: move it into a folder that is named like the folder of src/ that it tests`),
     ...files.filter((file) => /\/\d+-[^/]*$/.test(file)).map((file) => `${file}: name it by behaviour, not by number`),
     ...[...firstTier, ...longFiles, ...heavyFiles, ...alone, ...ownMachines, ...inBrowser]

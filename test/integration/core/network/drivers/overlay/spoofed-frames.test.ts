@@ -8,8 +8,8 @@ import type { Netns } from "../../../../../../src/core/kernel/mod.ts";
 import type { Network } from "../../../../../../src/core/network/mod.ts";
 import { ipToBytes, macFromIpv4, macToBytes, parseCidr, parseIp } from "../../../../../../src/lib/base/ip.ts";
 import { inOwnMachine, shell } from "../../../../../support/network-world.ts";
-import { sendTwice } from "../../data-path/senders.ts";
 import { type Host, MeshWorld, overlay } from "../../ingress/mesh-world.ts";
+import { sendTwice } from "./data-path/senders.ts";
 
 const red = overlay("red", "10.71.0.0/24", 4201);
 const blue = overlay("blue", "10.72.0.0/24", 4202);

@@ -1,5 +1,5 @@
 // The ways in which a process can send a datagram. Each sends it twice.
-import { command, succeeds } from "../../../../support/lab.ts";
+import { command, succeeds } from "../../../../../../support/lab.ts";
 
 export interface Datagram {
   readonly address: string;

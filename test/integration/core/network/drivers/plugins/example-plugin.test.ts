@@ -7,12 +7,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { startDetached } from "../../../../../src/clients/host/mod.ts";
-import { startHost } from "../../../../../src/clients/lab/mod.ts";
-import { type Dockerd, withDockerd } from "../../../../support/dockerd.ts";
-import { command, eventually, type TestLab, withLab } from "../../../../support/lab.ts";
+import { startDetached } from "../../../../../../src/clients/host/mod.ts";
+import { startHost } from "../../../../../../src/clients/lab/mod.ts";
+import { type Dockerd, withDockerd } from "../../../../../support/dockerd.ts";
+import { command, eventually, type TestLab, withLab } from "../../../../../support/lab.ts";
 
-const example = fileURLToPath(new URL("../../../../../examples/network-plugin/plugin.mjs", import.meta.url));
+const example = fileURLToPath(new URL("../../../../../../examples/network-plugin/plugin.mjs", import.meta.url));
 
 type Engine = Pick<Dockerd, "docker" | "ok" | "namespace">;
 

@@ -1,11 +1,11 @@
 // Only members' VXLAN devices may send to a host's overlays. Host 3 is another machine on the same LAN.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startHost } from "../../../../../src/clients/lab/mod.ts";
-import { missingStore, withStore } from "../../../../support/cluster-store.ts";
-import { plugIn, withDockerd } from "../../../../support/dockerd.ts";
-import { udpFrame } from "../../../../support/frames.ts";
-import { command, eventually, stopWeftd, succeeds, type TestLab, withLab } from "../../../../support/lab.ts";
+import { startHost } from "../../../../../../../src/clients/lab/mod.ts";
+import { missingStore, withStore } from "../../../../../../support/cluster-store.ts";
+import { plugIn, withDockerd } from "../../../../../../support/dockerd.ts";
+import { udpFrame } from "../../../../../../support/frames.ts";
+import { command, eventually, stopWeftd, succeeds, type TestLab, withLab } from "../../../../../../support/lab.ts";
 import { sendTwice } from "./senders.ts";
 
 type Docker = (...args: readonly string[]) => Promise<string>;
