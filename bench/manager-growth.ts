@@ -23,7 +23,7 @@ import {
 } from "../src/lib/wire/gen/swarm_dispatcher_pb.ts";
 import { NetworkSpecSchema, NodeSpec_Availability, ServiceSpecSchema } from "../src/lib/wire/gen/swarm_specs_pb.ts";
 import { CertificateSchema, NodeRole, TaskState } from "../src/lib/wire/gen/swarm_types_pb.ts";
-import { swarmFeatures } from "../src/server/daemon/modules/features.ts";
+import { swarmFeatures } from "../src/server/daemon/features.ts";
 import { newNode } from "../src/swarm/manager/control/certificates.ts";
 import { Control } from "../src/swarm/manager/control/control.ts";
 import { Manager } from "../src/swarm/manager/control/manager.ts";

@@ -9,7 +9,7 @@ import { ReceivedRoutes } from "../src/features/http-routing/mod.ts";
 import { silentLog } from "../src/lib/base/log.ts";
 import { ServiceSpecSchema } from "../src/lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../src/lib/wire/gen/swarm_types_pb.ts";
-import { swarmFeatures } from "../src/server/daemon/modules/features.ts";
+import { swarmFeatures } from "../src/server/daemon/features.ts";
 import { initRequest, openTestNode } from "../src/swarm/node/testing.ts";
 
 const ip = "127.0.59.1";

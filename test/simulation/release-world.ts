@@ -16,7 +16,7 @@ import { deployLockName } from "../../src/lib/release-records/mod.ts";
 import { type Config, ConfigSchema, type Task } from "../../src/lib/wire/gen/swarm_objects_pb.ts";
 import { ConfigSpecSchema } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
 import { NodeDescriptionSchema, TaskState } from "../../src/lib/wire/gen/swarm_types_pb.ts";
-import { swarmFeatures } from "../../src/server/daemon/modules/features.ts";
+import { swarmFeatures } from "../../src/server/daemon/features.ts";
 import { imageOf, type ServiceWorld } from "../../src/swarm/manager/orchestrator/testing.ts";
 import { stateOf } from "../../src/swarm/shared/state/tasks.ts";
 import { ListeningNodes } from "./listening-nodes.ts";

@@ -3,7 +3,7 @@ import { messageOf } from "../../lib/base/errors.ts";
 import type { Log } from "../../lib/base/log.ts";
 import type { Meter } from "../../lib/base/meter.ts";
 import { DockerMetrics } from "./docker.ts";
-import { HttpRouteMetrics } from "./http-routes.ts";
+import { HttpRouteMetrics } from "../http-routing/metrics.ts";
 import { type MetricsAddress, serveText } from "./server.ts";
 import type { MetricSources } from "./sources.ts";
 import { SwarmSampler } from "./swarm-view.ts";

@@ -2,7 +2,7 @@ import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { Occurrence } from "../../lib/base/meter.ts";
 import { usedRatio } from "../../swarm/shared/mod.ts";
 import type { Finding, HostSummary, LinkGauges } from "../doctor/mod.ts";
-import { backupAges } from "./backups.ts";
+import { backupAges } from "../backups/swarm/metrics.ts";
 import type { MetricSources } from "./sources.ts";
 import type { SwarmView } from "./swarm-view.ts";
 import type { LinkCounts } from "./traffic.ts";

@@ -4,7 +4,7 @@ import { pathOf } from "./contract/mod.ts";
 import { operations } from "./contract/operations.ts";
 import { openFixture } from "./fixture.ts";
 import { allRoutes } from "./routes/all.ts";
-import { jsonRoute } from "./routes/contract-route.ts";
+import { jsonRoute } from "../../lib/api/contract-routes.ts";
 
 test("weftd serves exactly the routes of the contract below /weft", () => {
   const served = allRoutes

@@ -37,7 +37,7 @@ import { hostMigrations } from "./migrations.ts";
 import { openPlaceholders, openRuntime, type Runtime } from "./modules/containerd.ts";
 import type { ModuleContext, ModulesOptions } from "./modules/context.ts";
 import { openBuildModule, openEngine, openImageStore, openVolumeModule } from "./modules/engine.ts";
-import { openHttpRouting } from "./modules/http.ts";
+import { openHttpRouting } from "../../features/http-routing/api/feature.ts";
 import { openNode, openStoreOfCluster } from "./modules/swarm.ts";
 import { MountedSockets } from "./mounted-sockets.ts";
 

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { missingNode } from "./flows.ts";
+import { missingNode } from "../../../features/policy/flow-log/api/contract.ts";
 
 const taskUsage = namedObject("TaskUsage", {
   health: z.enum(["", "healthy", "starting", "unhealthy"]).describe("Empty without a health check."),

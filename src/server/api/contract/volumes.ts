@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { acceptDataBody, drainBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "./bodies.ts";
-import { backupStatus } from "./swarm-backups.ts";
+import { backupStatus } from "../../../features/backups/swarm/api/contract.ts";
 
 const volumeMove = namedObject("VolumeMove", {
   volumes: z.array(z.string()).describe("The volumes that move together."),

@@ -35,9 +35,9 @@ import { pinLocalImage } from "./local-image.ts";
 import { checkVolumesExist } from "./missing-data.ts";
 import { serviceNetworkWarnings } from "./network-warnings.ts";
 import { portAddressWarnings } from "./port-addresses.ts";
-import { protectionWarnings, rollbackWarnings } from "./route-protection.ts";
+import { protectionWarnings, rollbackWarnings } from "../../../features/http-routing/api/route-protection.ts";
 import { pinImage } from "./service-image.ts";
-import { withRouteProblems } from "./weft-http.ts";
+import { withRouteProblems } from "../../../features/http-routing/api/routes.ts";
 
 export const serviceRoutes: readonly Route[] = [
   { method: "GET", path: "/services", handle: list },

@@ -6,7 +6,7 @@ import { VolumeCalls } from "../../../lib/wire/gen/node_volumes_pb.ts";
 import { missingDataKind, type Swarm, type VolumeStatus } from "../../../swarm/shared/mod.ts";
 import { acceptDataBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "../contract/bodies.ts";
 import type { ApiModules, Route } from "../modules.ts";
-import { jsonRoute } from "./contract-route.ts";
+import { jsonRoute } from "../../../lib/api/contract-routes.ts";
 
 /** How long one node may take to measure its volumes. */
 const measureMs = 20_000;

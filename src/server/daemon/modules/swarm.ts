@@ -57,7 +57,7 @@ import {
 } from "../../../swarm/shared/mod.ts";
 import { dockerVersion, taskHandlers } from "../../api/mod.ts";
 import type { ModuleContext } from "./context.ts";
-import { swarmFeatures } from "./features.ts";
+import { swarmFeatures } from "../features.ts";
 
 /** This host's node. It is opened before the modules that these promises and functions lead to. */
 export function openNode(

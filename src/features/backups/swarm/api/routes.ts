@@ -1,0 +1,151 @@
+import * as z from "zod";
+import { type Report, Repository, readInventory } from "../mod.ts";
+import { drained } from "../../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../../lib/api/call.ts";
+import { invalid } from "../../../../lib/api/errors.ts";
+import { AsyncQueue } from "../../../../lib/base/async.ts";
+import { EngineError } from "../../../../lib/base/errors.ts";
+import {
+  backupsEnableBody,
+  backupsProbeBody,
+  backupsRecoverBody,
+  backupsRunBody,
+  backupsVerifyBody,
+  restoreVolumesBody,
+} from "../../../../server/api/contract/bodies.ts";
+import type { ResponseOf } from "../../../../server/api/contract/mod.ts";
+import type { ApiModules, Route } from "../../../../server/api/modules.ts";
+import { jsonLine, jsonRoute, streamRoute } from "../../../../lib/api/contract-routes.ts";
+import { restartAfterResponse } from "../../host/api/routes.ts";
+
+type Progress = ResponseOf<"POST /weft/backups/run">;
+
+/** Weft's own API for `weft backups` and `weft volume restore`. */
+export const weftSwarmBackupRoutes: readonly Route[] = [
+  jsonRoute("GET /weft/backups", async (call, modules) => {
+    await modules.swarm.checkRecords(call.gone);
+    return await statusOf(modules, call.gone);
+  }),
+  jsonRoute("POST /weft/backups/probe", async (call, { swarmBackups }) => {
+    const { repository } = await bodyOf(call, backupsProbeBody);
+    return { content: await swarmBackups.probe(new Repository(repository), call.gone) };
+  }),
+  jsonRoute("POST /weft/backups/enable", async (call, modules) => {
+    const { repository, ...settings } = await bodyOf(call, backupsEnableBody);
+    await modules.swarm.checkRecords(call.gone);
+    await modules.swarmBackups.enable({ ...settings, repository: repository && new Repository(repository) }, call.gone);
+    return await statusOf(modules, call.gone);
+  }),
+  jsonRoute("POST /weft/backups/disable", async (call, modules) => {
+    await modules.swarmBackups.disable();
+    return await statusOf(modules, call.gone);
+  }),
+  jsonRoute("GET /weft/backups/snapshots", async (call, { swarmBackups }) => {
+    const warnings: string[] = [];
+    const { volumes, records } = await swarmBackups.list((line) => warnings.push(line), call.gone);
+    const time = (ms: number) => new Date(ms).toISOString();
+    return {
+      volumes: volumes.map(({ name, timeMs, bytes, services }) => ({ name, time: time(timeMs), bytes, services })),
+      records: records.map(({ timeMs, images }) => ({ time: time(timeMs), images: images.length })),
+      warnings,
+    };
+  }),
+  streamRoute("POST /weft/backups/run", {
+    async handle(call, { swarmBackups }) {
+      const { names } = await bodyOf(call, backupsRunBody);
+      return await progressOf((report) => swarmBackups.run({ names, report }, call.gone));
+    },
+  }),
+  streamRoute("POST /weft/backups/prune", {
+    handle: (call, { swarmBackups }) => progressOf(() => swarmBackups.prune(call.gone)),
+  }),
+  streamRoute("POST /weft/backups/verify", {
+    async handle(call, { swarm, swarmBackups }) {
+      const { names, node } = await bodyOf(call, backupsVerifyBody);
+      const nodeId = node && (await swarm.findNode(node)).id;
+      return await progressOf((report) => swarmBackups.verify({ names, nodeId, report }, call.gone));
+    },
+  }),
+  streamRoute("POST /weft/backups/recover", {
+    async handle(call, { backups, swarmBackups }) {
+      const { repository, at, ...options } = await bodyOf(call, backupsRecoverBody);
+      const request = { ...options, repository: new Repository(repository), atMs: timeOf(at) };
+      return await progressOf(async (report) => {
+        const result = await swarmBackups.recover({ ...request, report }, call.gone);
+        if (result.kind === "done") return undefined;
+        restartAfterResponse(call, backups);
+        return new Date(result.atMs).toISOString();
+      });
+    },
+  }),
+  streamRoute("POST /weft/volumes/restore", {
+    async handle(call, { swarm, swarmBackups }) {
+      const { node, at, ...options } = await bodyOf(call, restoreVolumesBody);
+      await swarm.checkRecords(call.gone);
+      const request = { ...options, nodeId: node && (await swarm.findNode(node)).id, atMs: timeOf(at) };
+      return await progressOf((report) => swarmBackups.restoreVolumes({ ...request, report }, call.gone));
+    },
+  }),
+];
+
+async function statusOf({ swarm, swarmBackups }: ApiModules, signal: AbortSignal) {
+  const { settings, repository, volumes, records, prune } = await swarmBackups.status();
+  const { locations, missingNodes } = await readInventory(swarm, signal);
+  return {
+    mode: settings.mode,
+    repository,
+    intervalMs: settings.intervalMs,
+    keepDays: settings.keepDays,
+    volumes: volumes
+      .map(({ name, node, intervalMs = null, status }) => ({ name, node, intervalMs, status }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1)),
+    records: records.status,
+    prune: prune.status,
+    locations,
+    uncheckedNodes: missingNodes.map(({ node }) => node),
+    missingNodes,
+  };
+}
+
+/**
+ * A failure before the first step is the response's status. A later one is its last line.
+ * @param work returns the time for the next request if weftd restarts.
+ */
+async function progressOf(work: (report: Report) => Promise<unknown>): Promise<Reply> {
+  const lines = new AsyncQueue<Progress>();
+  const begun = Promise.withResolvers<void>();
+  const ended = work((message, snapshot) => {
+    begun.resolve();
+    lines.push({ state: "running", message, snapshot });
+  });
+  await Promise.race([begun.promise, ended]);
+  const last = ended
+    .then(
+      (at) =>
+        lines.push(typeof at === "string" ? { state: "restarting", message: "", at } : { state: "done", message: "" }),
+      (error: unknown) => {
+        if (!(error instanceof EngineError)) throw error;
+        lines.push({ state: "failed", message: error.message });
+      },
+    )
+    .finally(() => lines.close());
+  last.catch(() => {}); // it is awaited below
+  return {
+    kind: "stream",
+    contentType: "application/json",
+    run: async (out) => {
+      for await (const line of lines) if (!out.write(jsonLine("POST /weft/backups/run", line))) await drained(out);
+      await last;
+    },
+  };
+}
+
+async function bodyOf<T>(call: Call, body: z.ZodType<T>): Promise<T> {
+  const parsed = body.safeParse(await call.json());
+  if (!parsed.success) throw invalid(`invalid request for backups: ${z.prettifyError(parsed.error)}`);
+  return parsed.data;
+}
+
+function timeOf(text: string | undefined): number | undefined {
+  return text === undefined ? undefined : Date.parse(text);
+}

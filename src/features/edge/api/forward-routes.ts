@@ -1,0 +1,28 @@
+import type { Call } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { splice } from "../../../lib/base/splice.ts";
+import type { Route } from "../../../server/api/modules.ts";
+import { jsonRoute, streamRoute } from "../../../lib/api/contract-routes.ts";
+
+/** Weft's own API for `weft forward`. GET finds the container, and each POST carries one TCP connection to it. */
+export const weftForwardRoutes: readonly Route[] = [
+  jsonRoute("GET /weft/forward", async (call, { edge }) => await edge.locate(termOf(call), call.gone)),
+  streamRoute("POST /weft/forward", {
+    hijack: async (call, { edge }, accept) => {
+      const port = call.query.integer("port") ?? 0;
+      if (port < 1 || port > 65535) throw invalid(`invalid port ${port}: it must be 1 to 65535`);
+      const target = await edge.locate(termOf(call), call.gone);
+      const socket = await edge.connect({ target, port }, call.gone);
+      const { stream, closed } = accept(true);
+      splice(stream, socket);
+      await closed;
+      return undefined;
+    },
+  }),
+];
+
+function termOf({ query }: Call): string {
+  const term = query.text("target");
+  if (term === "" || term.length > 1000) throw invalid("target must name a service or container");
+  return term;
+}

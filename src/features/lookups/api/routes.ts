@@ -1,0 +1,41 @@
+import { type FollowReport, followLookups, readFailedLookups } from "../mod.ts";
+import { drained } from "../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import type { ApiModules, Route } from "../../../server/api/modules.ts";
+import { jsonLine, jsonRoute, streamRoute } from "../../../lib/api/contract-routes.ts";
+
+/** Weft's own API for `weft lookups`. */
+export const weftLookupsRoutes: readonly Route[] = [
+  jsonRoute("GET /weft/lookups", listFailures),
+  streamRoute("GET /weft/lookups/live", { handle: followQueries }),
+];
+
+async function listFailures({ query, gone }: Call, modules: ApiModules) {
+  const term = query.text("service");
+  const serviceId = term === "" ? "" : (await modules.swarm.control().findService(term)).id;
+
+  const { failures, missingNodes } = await readFailedLookups(modules, serviceId, gone);
+  return { failures, missingNodes };
+}
+
+async function followQueries({ query, gone }: Call, modules: ApiModules): Promise<Reply> {
+  const term = query.text("service");
+  if (term === "") throw invalid("the parameter service is missing");
+  const { id: serviceId } = await modules.swarm.control().findService(term);
+
+  return {
+    kind: "stream",
+    contentType: "application/json",
+    run: async (out) => {
+      const publish = async (report: FollowReport) => {
+        if (!out.write(jsonLine("GET /weft/lookups/live", report))) await drained(out);
+      };
+      try {
+        await followLookups(modules, { serviceId, publish }, gone);
+      } catch (error) {
+        if (!gone.aborted) throw error;
+      }
+    },
+  };
+}

@@ -1,0 +1,28 @@
+import { readProgress, updateNetwork } from "../mod.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
+import { checkListSizes } from "../../../lib/api/list-sizes.ts";
+import { networkUpdateBody } from "../../../server/api/contract/bodies.ts";
+import type { Route } from "../../../server/api/modules.ts";
+import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+
+/** Weft's own API for `weft network` and the dashboard. */
+export const weftNetworksRoutes: readonly Route[] = [
+  jsonRoute("GET /weft/networks", ({ gone }, { networkViews }) => networkViews.list(gone)),
+  jsonRoute("GET /weft/network", ({ query, gone }, { networkViews }) =>
+    networkViews.inspect(required(query.text("network")), gone),
+  ),
+  jsonRoute("POST /weft/network/update", async (call, modules) => {
+    const update = decodeBody(networkUpdateBody, checkListSizes(await call.json()), "network update");
+    return await updateNetwork(modules, { ...update, network: required(update.network) }, call.gone);
+  }),
+  jsonRoute("GET /weft/network/progress", ({ query, gone }, modules) =>
+    readProgress(modules, required(query.text("network")), gone),
+  ),
+  jsonRoute("GET /weft/remote-containers", ({ gone }, { networkViews }) => networkViews.remoteContainers(gone)),
+];
+
+function required(network: string): string {
+  if (network === "") throw invalid("network must name a network");
+  return network;
+}

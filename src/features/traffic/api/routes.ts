@@ -1,0 +1,100 @@
+import {
+  groupings,
+  type Call as MeasuredCall,
+  maxDurationMs,
+  measureCalls,
+  minDurationMs,
+} from "../mod.ts";
+import { deliver } from "../../../lib/api/backpressure.ts";
+import type { Call, Reply } from "../../../lib/api/call.ts";
+import { invalid } from "../../../lib/api/errors.ts";
+import { EngineError, hasCode } from "../../../lib/base/errors.ts";
+import type { NodeTraffic } from "../../../swarm/shared/mod.ts";
+import type { ApiModules, Route } from "../../../server/api/modules.ts";
+import { jsonLine, jsonRoute, streamRoute } from "../../../lib/api/contract-routes.ts";
+
+/** Weft's own API for `weft traffic`, and for `weft dashboard`: a line for each node every two seconds. */
+export const weftTrafficRoutes: readonly Route[] = [
+  streamRoute("GET /weft/traffic", { handle: rates }),
+  jsonRoute("GET /weft/traffic/calls", calls),
+];
+
+const defaultDurationMs = 5000;
+
+async function calls({ query, gone }: Call, modules: ApiModules) {
+  const durationMs = query.integer("durationMs") ?? defaultDurationMs;
+  if (durationMs < minDurationMs || durationMs > maxDurationMs) {
+    throw invalid(`durationMs is ${durationMs}, expected ${minDurationMs} to ${maxDurationMs}`);
+  }
+  const typed = query.text("by") || "service";
+  const by = groupings.find((one) => one === typed);
+  if (by === undefined) throw invalid(`by is ${JSON.stringify(typed)}, expected one of ${groupings.join(", ")}`);
+  const name = await resolveName(query.text("name"), modules);
+
+  const { swarm, traffic, host } = modules;
+  const measured = await measureCalls({ swarm, traffic, node: host.hostname }, { durationMs, by, name }, gone);
+  const { incomplete, missingNodes } = measured;
+  return { durationMs, calls: measured.calls.map(callJson), incomplete, missingNodes };
+}
+
+/** The name of the service or container that a name or id stands for. */
+async function resolveName(term: string, { swarm, containers }: ApiModules): Promise<string> {
+  if (term === "") return "";
+  try {
+    if (swarm.info().controlAvailable) return (await swarm.control().findService(term)).spec?.annotations?.name ?? term;
+  } catch (error) {
+    if (!hasCode(error, "not-found")) throw error;
+  }
+
+  const isTaskHere = containers.list().some(({ name, spec }) => spec.task !== undefined && name.startsWith(`${term}.`));
+  if (isTaskHere) return term;
+  try {
+    const { name, spec } = containers.find(term);
+    return spec.task === undefined ? name : name.split(".", 2).join(".");
+  } catch (error) {
+    if (!hasCode(error, "not-found")) throw error;
+    throw new EngineError("not-found", `no service, and no container of this host, is named ${JSON.stringify(term)}`);
+  }
+}
+
+function callJson({ from, to, port, counts }: MeasuredCall) {
+  const { connections, open, sentBytes, receivedBytes, packets, retransmitted, refused, unanswered } = counts;
+  const roundTripMs = counts.roundTrips === 0 ? null : Number((counts.roundTripSumMs / counts.roundTrips).toFixed(3));
+  const failures = { refused, reset: counts.reset + counts.cut, unanswered };
+  return {
+    from,
+    to,
+    port,
+    connections,
+    open,
+    waiting: counts.waiting,
+    longestWaitMs: counts.longestWaitMs,
+    sentBytes,
+    receivedBytes,
+    packets,
+    retransmitted,
+    roundTripMs,
+    ...failures,
+  };
+}
+
+function rates(call: Call, modules: ApiModules): Reply {
+  const isManager = modules.swarm.info().controlAvailable;
+  const reported = isManager ? modules.swarm.control().traffic(call.gone) : localTraffic(modules, call.gone);
+  return {
+    kind: "stream",
+    contentType: "application/json",
+    run: async (out) => {
+      try {
+        for await (const line of reported) if (!(await deliver(out, jsonLine("GET /weft/traffic", line)))) return;
+      } catch (error) {
+        if (!call.gone.aborted) throw error;
+      }
+    },
+  };
+}
+
+/** The traffic of this node alone, for nodes that cannot ask the others. */
+async function* localTraffic({ traffic, swarm }: ApiModules, signal: AbortSignal): AsyncGenerator<NodeTraffic> {
+  for await (const rows of traffic.rates(signal)) yield { nodeId: swarm.info().nodeId, rows };
+}
