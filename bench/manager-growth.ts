@@ -8,7 +8,6 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { ReceivedRoutes } from "../src/features/http-routing/mod.ts";
 import { systemClock as clock } from "../src/lib/base/clock.ts";
 import { newSwarmId } from "../src/lib/base/ids.ts";
 import { silentLog as log } from "../src/lib/base/log.ts";
@@ -23,7 +22,7 @@ import {
 } from "../src/lib/wire/gen/swarm_dispatcher_pb.ts";
 import { NetworkSpecSchema, NodeSpec_Availability, ServiceSpecSchema } from "../src/lib/wire/gen/swarm_specs_pb.ts";
 import { CertificateSchema, NodeRole, TaskState } from "../src/lib/wire/gen/swarm_types_pb.ts";
-import { swarmFeatures } from "../src/server/daemon/features.ts";
+import { swarmFeatures } from "../src/server/daemon/testing-features.ts";
 import { newNode } from "../src/swarm/manager/control/certificates.ts";
 import { Control } from "../src/swarm/manager/control/control.ts";
 import { Manager } from "../src/swarm/manager/control/manager.ts";
@@ -37,7 +36,7 @@ const servicesPerNetwork = 20;
 const idleMs = 10_000;
 const insideVariable = "WEFT_BENCH_INSIDE";
 const never = new AbortController().signal;
-const features = swarmFeatures(new ReceivedRoutes(log));
+const features = swarmFeatures();
 
 /** The simulated agents of all nodes. */
 class Agents {

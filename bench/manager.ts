@@ -5,11 +5,9 @@ import { spawn, spawnSync } from "node:child_process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
-import { ReceivedRoutes } from "../src/features/http-routing/mod.ts";
-import { silentLog } from "../src/lib/base/log.ts";
 import { ServiceSpecSchema } from "../src/lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../src/lib/wire/gen/swarm_types_pb.ts";
-import { swarmFeatures } from "../src/server/daemon/features.ts";
+import { swarmFeatures } from "../src/server/daemon/testing-features.ts";
 import { initRequest, openTestNode } from "../src/swarm/node/testing.ts";
 
 const ip = "127.0.59.1";
@@ -53,7 +51,7 @@ export async function* measureManager(size: {
   readonly services: number;
   readonly replicas: number;
 }): AsyncGenerator<Figures> {
-  await using manager = await openTestNode(ip, { features: swarmFeatures(new ReceivedRoutes(silentLog)) });
+  await using manager = await openTestNode(ip, { features: swarmFeatures() });
   const { swarm } = manager;
   await swarm.init({ ...initRequest(ip), availability: "drain" }, new AbortController().signal);
   const token = (await swarm.inspect()).tokens.worker.reveal();

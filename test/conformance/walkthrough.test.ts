@@ -12,7 +12,7 @@ const skip = process.getuid?.() === 0 ? false : "needs root";
 test("the walkthrough", { skip }, (t) => withLab("wtest", 3, (lab) => walk(t, lab)));
 
 test("overlays, services and the mesh work in a swarm without features", { skip }, async (t) => {
-  process.env["WEFT_WITHOUT"] = "swarm-features";
+  process.env["WEFT_WITHOUT"] = "features";
   t.after(() => delete process.env["WEFT_WITHOUT"]);
   await withLab("wtest", 2, async (lab) => {
     await formSwarm(lab);

@@ -8,7 +8,6 @@ import { ConnectError } from "@connectrpc/connect";
 import type { DockerApi, Stack } from "../../src/clients/deploy/mod.ts";
 import { releasesIn } from "../../src/clients/deploy/releases/releases.ts";
 import { decideTraffic, type TaskFacts } from "../../src/core/network/model/task-traffic.ts";
-import { ReceivedRoutes } from "../../src/features/http-routing/received-routes.ts";
 import type { Proxies } from "../../src/features/releases/release-checks.ts";
 import { parseIp } from "../../src/lib/base/ip.ts";
 import { silentLog } from "../../src/lib/base/log.ts";
@@ -16,7 +15,7 @@ import { deployLockName } from "../../src/lib/release-records/mod.ts";
 import { type Config, ConfigSchema, type Task } from "../../src/lib/wire/gen/swarm_objects_pb.ts";
 import { ConfigSpecSchema } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
 import { NodeDescriptionSchema, TaskState } from "../../src/lib/wire/gen/swarm_types_pb.ts";
-import { swarmFeatures } from "../../src/server/daemon/features.ts";
+import { swarmFeatures } from "../../src/server/daemon/testing-features.ts";
 import { imageOf, type ServiceWorld } from "../../src/swarm/manager/orchestrator/testing.ts";
 import { stateOf } from "../../src/swarm/shared/state/tasks.ts";
 import { ListeningNodes } from "./listening-nodes.ts";
@@ -24,7 +23,7 @@ import { currentCode, type ReleaseCode } from "./release-code.ts";
 import { type Faults, Visitors } from "./visitors.ts";
 import { Workers } from "./workers.ts";
 
-export const features = swarmFeatures(new ReceivedRoutes(silentLog));
+export const features = swarmFeatures();
 
 /** The behaviour of an image. Times are seconds after its start. */
 export interface Program {

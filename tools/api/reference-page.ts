@@ -34,7 +34,7 @@ export function apiPage(): string {
 
 The \`weft\` command and the dashboard use these routes, and so can your programs. weftd serves them alongside Docker's API,
 on the same sockets and with the same permissions. Swarm-wide routes require a manager. Send JSON with
-\`Content-Type: application/json\`. This page and [openapi.yaml](openapi.yaml) are generated from \`src/server/api/contract\`.
+\`Content-Type: application/json\`. This page and [openapi.yaml](openapi.yaml) are generated from \`src/server/api/contract\` and the contracts of the features.
 
     sudo curl --unix-socket /run/weft/docker.sock http://localhost/weft/doctor
 

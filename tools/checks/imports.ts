@@ -1,7 +1,7 @@
 // Checks the order of the modules (ARCHITECTURE.md): imports point down, and enter another module through its mod.ts.
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
-import { folders, moduleOf, modules, narrow, onlyFolders, open, openTo } from "./modules.ts";
+import { featureLists, folders, moduleOf, modules, narrow, onlyFolders, open, openTo } from "./modules.ts";
 
 /** The folders between a file and its module. */
 function pathInModule(path: string): readonly string[] {
@@ -66,10 +66,18 @@ function problemsBetweenModules(file: string, targets: readonly string[]): reado
     if (to === undefined || to === from) return [];
     const isDown = narrow[from]?.includes(to) ?? modules.indexOf(to) > modules.indexOf(from);
     if (!isDown) return [`${file}: ${from} must not import ${to}`];
+    const isTest = /\.test\.ts$|\/testing-/.test(file);
+    if (from.startsWith("server/") && to.startsWith("features/") && !isTest && !featureLists.includes(file)) {
+      return [`${file}: server/ must not import ${to}; give the feature a member of Feature instead`];
+    }
     // A folder inside a module may have a mod.ts of its own, such as network/dns/mod.ts. Tests and their helpers
     // may import any file.
-    const isOpen = open.has(to) || openTo[to]?.includes(from) === true || /\.test\.ts$|\/testing-/.test(file);
-    return isOpen || target.endsWith("/mod.ts") ? [] : [`${file}: import ${target} through its mod.ts`];
+    const isOpen = open.has(to) || openTo[to]?.includes(from) === true || isTest;
+    // These two stay out of mod.ts, so that other importers load neither routes nor schemas.
+    const isFeatureEntry = to.startsWith("features/") && /\/(?:feature|api\/[\w-]*contract)\.ts$/.test(target);
+    return isOpen || isFeatureEntry || target.endsWith("/mod.ts")
+      ? []
+      : [`${file}: import ${target} through its mod.ts`];
   });
 }
 

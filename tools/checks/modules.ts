@@ -9,6 +9,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     "capture",
     "throughput",
     "notify",
+    // Its routes and warnings ask the doctor and policy, which build on the rest of HTTP routing.
+    "http-routing/api",
     "doctor",
     "networks",
     "lookups",
@@ -21,7 +23,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     "releases",
     "http-routing",
   ],
-  swarm: ["node", "manager", "shared"],
+  swarm: ["feature", "node", "manager", "shared"],
   core: ["cluster-store", "engine", "data-root", "underlay", "network", "gossip", "kernel"],
   lib: ["api", "store", "wire", "release-rules", "release-records", "problems", "base"],
 };
@@ -30,8 +32,9 @@ export const modules = Object.entries(layers).flatMap(([layer, names]) => names.
 
 /** The module that a file belongs to, such as `core/network`. Undefined for a file outside all of them. */
 export function moduleOf(path: string): string | undefined {
-  // A module inside another one's folder stands below it.
-  return modules.findLast((module) => path.startsWith(`src/${module}/`));
+  // A module may lie in another one's folder.
+  const around = modules.filter((module) => path.startsWith(`src/${module}/`));
+  return around.toSorted((a, b) => b.length - a.length)[0];
 }
 
 /**
@@ -41,8 +44,11 @@ export function moduleOf(path: string): string | undefined {
 export const open = new Set(["lib/api", "lib/base", "lib/wire"]);
 /** Modules whose files may all be imported, but only by these other modules. */
 export const openTo: Readonly<Record<string, readonly string[]>> = {
+  "features/http-routing": ["features/http-routing/api"],
   "swarm/shared": ["swarm/node", "swarm/manager", "clients/take-over"],
 };
+/** The only files in server/ that may import a feature, apart from tests and their helpers. */
+export const featureLists = ["src/server/daemon/features.ts", "src/server/api/contract/features.ts"];
 /** Modules that may only import these others. */
 export const narrow: Readonly<Record<string, readonly string[]>> = {
   "clients/lab": ["clients/host", "core/kernel", "lib/base"],
@@ -76,7 +82,7 @@ export const onlyFolders = new Set(["core/network"]);
 export const folders: Readonly<Record<string, readonly string[]>> = {
   "server/api": ["routes", "buildkit", "parse", "shapes", "contract"],
   "clients/deploy": ["init", "one-off", "rollout", "releases", "folders", "plan", "observe", "stack", "compose"],
-  "features/doctor": ["service", "path", "nodes", "links", "swarm", "host", "reports"],
+  "features/doctor": ["api", "service", "path", "nodes", "links", "swarm", "host", "reports"],
   "core/engine": [
     ...["migrations", "consistent-copies"],
     ...["builds", "containers", "exec", "health", "images", "lifecycle", "cdi", "volumes", "files", "runtime-spec"],
@@ -123,7 +129,7 @@ export const folders: Readonly<Record<string, readonly string[]>> = {
     ...["model", "labels"],
   ],
   "swarm/node": ["images", "volumes", "underlay", "agent", "tasks", "peers"],
-  "features/edge": ["leader", "forward", "peers", "floating", "proxy-addresses", "resources"],
+  "features/edge": ["api", "leader", "forward", "peers", "floating", "proxy-addresses", "resources"],
   "clients/take-over": ["swarm", "formats"],
   "swarm/shared": ["directory", "calls", "records", "volumes", "resources", "templates", "state", "ca", "tokens"],
 };

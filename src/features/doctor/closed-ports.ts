@@ -1,10 +1,12 @@
 // Asks the nodes whether their firewalls close a service's published ports.
+import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { visible } from "../../lib/base/foreign-text.ts";
 import { formatCidr } from "../../lib/base/ip.ts";
 import { DoctorCalls } from "../../lib/wire/gen/node_doctor_pb.ts";
 import type { ServiceSpec } from "../../lib/wire/gen/swarm_specs_pb.ts";
-import { answersOf, gapsOf, limitOf, nameOfNode, type Swarm, servicePort } from "../../swarm/shared/mod.ts";
+import type { RouteModules, ServiceChange } from "../../swarm/feature/mod.ts";
+import { answersOf, gapsOf, limitOf, nameOfNode, type Swarm, servicePort, stackLabel } from "../../swarm/shared/mod.ts";
 
 const warningsField = z.array(z.string().max(4000)).max(10);
 /** The command that publishes a port waits this long for a node. */
@@ -45,4 +47,15 @@ export async function closedPortsOfService(
     const nodes = found.map(({ node }) => node).toSorted();
     return visible(`on ${nodes.join(", ")}, ${text}`);
   });
+}
+
+/** `docker stack deploy` prints no warning for a new service, so each update of a stack's service has them. */
+export async function serviceFirewallWarnings(
+  { before, after }: ServiceChange,
+  { swarm }: RouteModules,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const isOfStack = after.spec?.annotations?.labels[stackLabel] !== undefined;
+  const hasSamePorts = isDeepStrictEqual(before?.spec?.endpoint?.ports, after.spec?.endpoint?.ports);
+  return hasSamePorts && !isOfStack ? [] : await closedPortsOfService(swarm, after.spec, signal);
 }

@@ -4,10 +4,6 @@
  */
 export { type CauseCode, causes } from "./causes.ts";
 export { closedPortsOfService } from "./closed-ports.ts";
-export { type Doctor, type DoctorOptions, openDoctor } from "./doctor.ts";
-export type { HostSummary } from "./examiner.ts";
-export type { Runtime } from "./host/readings.ts";
-export type { LinkGauges } from "./links/gauges.ts";
+export type { Doctor } from "./doctor.ts";
 export type * from "./model.ts";
-export type { PathRequest } from "./path/examine.ts";
 export type { Problem, Survey } from "./survey.ts";

@@ -3,7 +3,7 @@
 import { affinityLabelOf, egressOf, exclusiveAddressesOf } from "../../core/network/mod.ts";
 import { nearestName } from "../../lib/base/nearest-name.ts";
 import type { Node, Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
-import { nameOfNode, runsDockerd, stackLabel } from "../../swarm/shared/mod.ts";
+import { stackLabel, unsupportedNodesWarning } from "../../swarm/shared/mod.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -20,14 +20,6 @@ export function unknownGatewayWarnings({ spec }: Service, services: readonly Ser
   const meant = nearestName(typed, [...ofStack, ...names]);
   const advice = meant === undefined ? "" : `: did you mean service:${meant}?`;
   return [`weft.egress of ${owner}: there is no service ${typed}, so no connection can leave${advice}`];
-}
-
-/** Says which nodes cannot take part, followed by the consequence; undefined if all can. */
-export function unsupportedNodesWarning(nodes: readonly Node[], consequence: string): string | undefined {
-  const names = nodes.filter(runsDockerd).map(nameOfNode);
-  if (names.length === 0) return undefined;
-  const subject = names.length === 1 ? `node ${names[0]} runs` : `nodes ${names.slice(0, 10).join(", ")} run`;
-  return `${subject} dockerd: ${consequence}`;
 }
 
 /** The warnings for a service whose labels some nodes do not follow. */

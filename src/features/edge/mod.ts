@@ -4,11 +4,10 @@
  * module follows them on each node, and tells `network/` which egress gateways it needs and which nodes are near.
  */
 
-export { type Edge, type EdgeApi, type EdgeReport, openEdge } from "./edge.ts";
+export type { Edge, EdgeReport } from "./edge.ts";
 export type { AddressStatus } from "./floating/address-control.ts";
-export { edgeLabelWarnings, unknownGatewayWarnings, unsupportedNodesWarning } from "./label-warnings.ts";
+export { unknownGatewayWarnings } from "./label-warnings.ts";
 export type { PeerStatus } from "./peers/model.ts";
 export { addressProgramKind } from "./resources/address-program.ts";
 export { floatingAddressKind } from "./resources/floating-address.ts";
 export { peerKind } from "./resources/peer.ts";
-export { edgeSwarmHooks } from "./swarm-hooks.ts";

@@ -5,8 +5,8 @@ import { Secret } from "../../lib/base/secret.ts";
 import { makeCertificate } from "../../lib/base/testing-certificate.ts";
 import { needsProgram } from "../../lib/base/testing-programs.ts";
 import { SecretSchema, ServiceSchema } from "../../lib/wire/gen/swarm_objects_pb.ts";
-import type { MetricSources } from "../metrics/sources.ts";
-import { SwarmSampler } from "../metrics/swarm-view.ts";
+import type { HostModules } from "../../swarm/feature/mod.ts";
+import { readCertificateEnds } from "./metrics.ts";
 
 const dayMs = 86_400_000;
 
@@ -37,22 +37,17 @@ test(
     const list = (all: readonly unknown[] = []) => Promise.resolve(all);
     const control = {
       services: () => list(services),
-      tasks: () => list(),
-      configs: () => list(),
-      backups: async () => undefined,
       secrets: () => list(secrets),
       secretData: async (id: string) => new Secret(new TextEncoder().encode(data.get(id))),
     };
     const swarm = {
       info: () => ({ nodeId: "", controlAvailable: true }),
-      nodes: () => list(),
       control: () => control,
       networks: { list: () => [{ id: "net", spec: { name: "front", driver: "overlay" } }], predefined: () => [] },
     };
-    const sampler = new SwarmSampler(0);
     for (const _ of ["first", "again"]) {
-      const { hostCertificates } = await sampler.sample(swarm as unknown as MetricSources["swarm"], Date.now());
-      const days = hostCertificates.map(({ host, endsMs }) => [host, Math.round((endsMs - Date.now()) / dayMs)]);
+      const ends = await readCertificateEnds(swarm as unknown as HostModules["swarm"]);
+      const days = [...ends].map(([host, endsMs]) => [host, Math.round((endsMs - Date.now()) / dayMs)]);
       assert.deepEqual(Object.fromEntries(days), { "own.example": 10, "shop.example": 10, "other.example": 90 });
     }
   },

@@ -4,15 +4,12 @@
  * proxies as a service of its own.
  */
 
-export { covers, servedFor } from "./certificates.ts";
-export { findHaproxyProblem, haproxyProblem } from "./haproxy/program.ts";
+export { covers } from "./certificates.ts";
 export { defaultSettings, settingsFields } from "./haproxy/settings.ts";
 export { readKnownCertificates, type UnusableCertificate } from "./known-certificates.ts";
 export * from "./orders/account.ts";
 export { newAccountKey, thumbprintOf } from "./orders/account-key.ts";
 export { orderCertificate } from "./orders/authority.ts";
-export { resolveAddresses } from "./orders/dns-changes.ts";
-export { type OrdersOptions, runOrders } from "./orders/orders.ts";
 export { readRenewalWindows } from "./orders/renewal-info.ts";
 export { ownerOf, readAccess } from "./protection/access.ts";
 export { preloadAccess, readAllAccess } from "./protection/access-cache.ts";
@@ -42,7 +39,6 @@ export {
 } from "./proxies/enable.ts";
 export { checkLoopbackSources } from "./proxies/loopback-sources.ts";
 export { servedRoutersMigration } from "./proxies/migration.ts";
-export { ordersSwarm } from "./proxies/orders.ts";
 export { isOutdatedProxy } from "./proxies/outdated.ts";
 export { planProxies, readRoutingObjects, routingFacts } from "./proxies/plan.ts";
 export {
@@ -53,18 +49,13 @@ export {
   readRouteTraffic,
   readServiceRequests,
 } from "./proxies/proxy-calls.ts";
-export { httpKinds } from "./proxies/records.ts";
 export { readClosedPorts, readRouteStatus } from "./proxies/status.ts";
-export { HttpProxy } from "./proxy.ts";
-export { supervisorVersion } from "./proxy-container.ts";
-export { withProxyImage } from "./proxy-image.ts";
 export { ableLabel, isProxyTask, proxyService, proxyServiceName, settingsOfProxy } from "./proxy-service.ts";
 export { decodeRules, encodeRules, proxySetOf, withRules } from "./proxy-sets.ts";
 export { ReceivedRoutes } from "./received-routes.ts";
 export { type RouteRefusal, type RouteReport, refusedRoutes } from "./report.ts";
 export { forecastRoutes } from "./route-forecast.ts";
 export { RoutePublisher } from "./route-publisher.ts";
-export { type RouteTraffic, statusClasses } from "./route-traffic.ts";
 export { isRouted, readService } from "./service.ts";
 export { affectsRoutes } from "./service-links.ts";
 export { swarmFacts } from "./swarm-facts.ts";

@@ -58,10 +58,7 @@ function failure(name: string, count = 1): HostFailure {
 }
 
 function channelOf(host: Partial<HostQueries>): Channel {
-  return provide(
-    LookupCalls,
-    lookupHandlers(() => host as HostQueries),
-  ).channel;
+  return provide(LookupCalls, lookupHandlers(host as HostQueries)).channel;
 }
 
 function nodeOf(id: string) {

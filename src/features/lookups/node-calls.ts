@@ -7,15 +7,15 @@ import type { NodeHandlers } from "../../swarm/shared/mod.ts";
 /** A node reports only its most frequent failures, so that the message stays small. */
 export const maxFailuresOfNode = 2000;
 
-export function lookupHandlers(host: () => HostQueries): NodeHandlers<typeof LookupCalls> {
+export function lookupHandlers(host: HostQueries): NodeHandlers<typeof LookupCalls> {
   return {
     listFailedLookups({ serviceId }) {
-      const failures = host()
+      const failures = host
         .failures()
         .filter((one) => serviceId === "" || one.serviceId === serviceId)
         .toSorted((a, b) => b.count - a.count);
       return { failures: failures.slice(0, maxFailuresOfNode) };
     },
-    followLookups: ({ serviceId }, signal) => host().follow(serviceId, signal),
+    followLookups: ({ serviceId }, signal) => host.follow(serviceId, signal),
   };
 }

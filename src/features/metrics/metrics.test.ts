@@ -8,6 +8,7 @@ import { sendEndless } from "../../lib/base/testing-endless.ts";
 import { NodeSchema, ServiceSchema, TaskSchema } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
 import { allocatedAddresses, usedRatio } from "../../swarm/shared/mod.ts";
+import { doctorMetrics } from "../doctor/metrics.ts";
 import { openMetrics } from "./open.ts";
 import { serveText } from "./server.ts";
 import type { MetricSources } from "./sources.ts";
@@ -25,7 +26,7 @@ const worker: MetricSources = {
     snapshotter: "overlayfs",
     cpus: 2,
     memoryBytes: 1024,
-  },
+  } as MetricSources["host"],
   dockerVersion: "",
   events: { published: 3, listeners: 1 },
   containers: { list: () => [] },
@@ -56,22 +57,22 @@ const worker: MetricSources = {
     },
     networks: { list: () => [], predefined: () => [] },
   },
-  proxies: { traffic: async () => [] },
   members: () => [],
-  doctor: {
-    linkGauges: () => [
-      { peer: "192.0.2.3", lossRatios: [["tcp", 0.05]], roundTripMs: 2, problem: { kind: "tcp-loss", forMs: 0 } },
-    ],
-    glance: async () => ({
-      findings: [
-        { code: "WEFT306", severity: "warning", what: "", evidence: [], remedy: "", node: "host1" },
-        { code: "WEFT306", severity: "warning", what: "", evidence: [], remedy: "", node: "host1" },
+  readMetrics: () =>
+    doctorMetrics({
+      linkGauges: () => [
+        { peer: "192.0.2.3", lossRatios: [["tcp", 0.05]], roundTripMs: 2, problem: { kind: "tcp-loss", forMs: 0 } },
       ],
-      connections: { used: 90, limit: 120 },
-      neighbours: undefined,
-      load: { perProcessor: 1, cpuPressure: 0.5, cpuSteal: 0.25, ioPressure: undefined, slowestWriteMs: 1500 },
+      glance: async () => ({
+        findings: [
+          { code: "WEFT306", severity: "warning", what: "", evidence: [], remedy: "", node: "host1" },
+          { code: "WEFT306", severity: "warning", what: "", evidence: [], remedy: "", node: "host1" },
+        ],
+        connections: { used: 90, limit: 120 },
+        neighbours: undefined,
+        load: { perProcessor: 1, cpuPressure: 0.5, cpuSteal: 0.25, ioPressure: undefined, slowestWriteMs: 1500 },
+      }),
     }),
-  },
 };
 
 /** The lines of Docker's metrics without their values. */

@@ -3,7 +3,6 @@ import { messageOf } from "../../lib/base/errors.ts";
 import type { Log } from "../../lib/base/log.ts";
 import type { Meter } from "../../lib/base/meter.ts";
 import { DockerMetrics } from "./docker.ts";
-import { HttpRouteMetrics } from "../http-routing/metrics.ts";
 import { type MetricsAddress, serveText } from "./server.ts";
 import type { MetricSources } from "./sources.ts";
 import { SwarmSampler } from "./swarm-view.ts";
@@ -37,20 +36,17 @@ export function openMetrics({ log }: { readonly log: Log }): Metrics {
   for (const name of unwanted) registry.removeSingleMetric(name);
   const docker = new DockerMetrics(registry);
   const own = new WeftMetrics(registry);
-  const http = new HttpRouteMetrics(registry);
   const sampler = new SwarmSampler(Date.now());
   const traffic = new TrafficSampler();
   let running: Promise<string> | undefined;
   const check = async (sources: MetricSources) => {
-    const [swarm, counts, glance, routes] = await Promise.all([
-      sampler.sample(sources.swarm, Date.now()),
+    const [swarm, counts, ofFeatures] = await Promise.all([
+      sampler.sample(sources.swarm),
       readTraffic(sources),
-      sources.doctor.glance(new AbortController().signal),
-      sources.proxies.traffic(),
+      sources.readMetrics(),
     ]);
-    http.sample(routes);
     docker.sample(sources, swarm);
-    await own.sample({ sources, swarm, traffic: traffic.take(counts), glance });
+    await own.sample({ sources, swarm, traffic: traffic.take(counts), ofFeatures });
     return await registry.metrics();
   };
   const text: Metrics["text"] = (sources) => {

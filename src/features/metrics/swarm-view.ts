@@ -2,18 +2,10 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../lib/base/errors.ts";
 import type { IpAddress } from "../../lib/base/ip.ts";
 import { getOwn, setOwn } from "../../lib/base/records.ts";
-import type { Secret, Service, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import type { Service, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
-import type { BackupOverview } from "../../swarm/shared/mod.ts";
 import { allocatedAddresses, isIdle } from "../../swarm/shared/mod.ts";
-import { readKnownCertificates, readService, servedFor, swarmFacts } from "../http-routing/mod.ts";
 import type { MetricSources } from "./sources.ts";
-
-/** The end of the certificate for an HTTPS host. */
-interface HostCertificate {
-  readonly host: string;
-  readonly endsMs: number;
-}
 
 /** The swarm as this node sees it. Nodes that are not managers only see themselves. */
 export interface SwarmView {
@@ -32,9 +24,6 @@ export interface SwarmView {
   readonly serviceTasks: readonly { readonly service: string; readonly wanted: number; readonly running: number }[];
   /** The addresses that this manager has given away, by network. */
   readonly addresses: ReadonlyMap<string, ReadonlySet<IpAddress>>;
-  /** The certificates of HTTP routing. */
-  readonly hostCertificates: readonly HostCertificate[];
-  readonly backups: BackupOverview | undefined;
   /**
    * How long tasks took from their creation to RUNNING, in seconds. Only tasks that have started since the last check
    * are included.
@@ -54,8 +43,6 @@ const nothing: Omit<SwarmView, "nodeId"> = {
   taskStates: {},
   serviceTasks: [],
   addresses: new Map(),
-  hostCertificates: [],
-  backups: undefined,
   startDelaysS: [],
 };
 
@@ -72,7 +59,7 @@ export class SwarmSampler {
     this.#sinceMs = sinceMs;
   }
 
-  async sample(swarm: MetricSources["swarm"], nowMs: number): Promise<SwarmView> {
+  async sample(swarm: MetricSources["swarm"]): Promise<SwarmView> {
     const { nodeId, cluster, controlAvailable } = swarm.info();
     if (!controlAvailable) return { ...nothing, nodeId };
     try {
@@ -98,8 +85,6 @@ export class SwarmSampler {
         taskStates: tally(tasks.map((task) => taskStateNames.get(stateOf(task)) ?? "new")),
         serviceTasks: serviceTasks(services, tasks),
         addresses: allocatedAddresses({ nodes, services, tasks }),
-        hostCertificates: await this.#hostCertificates(swarm, { services, secrets }, nowMs),
-        backups: await control.backups(),
         startDelaysS: this.#startDelays(tasks),
       };
     } catch (error) {
@@ -107,24 +92,6 @@ export class SwarmSampler {
       if (error instanceof EngineError) return { ...nothing, nodeId };
       throw error;
     }
-  }
-
-  async #hostCertificates(
-    swarm: MetricSources["swarm"],
-    { services, secrets }: { readonly services: readonly Service[]; readonly secrets: readonly Secret[] },
-    nowMs: number,
-  ): Promise<readonly HostCertificate[]> {
-    const known = new Map(swarm.networks.list().map(({ id, spec }) => [id, spec]));
-    const facts = swarmFacts(
-      (id) => known.get(id),
-      () => secrets,
-      () => services,
-    );
-    // Traefik's labels are not read, because they name no certificates.
-    const read = services.flatMap((service) => readService(service, facts, [])?.service ?? []);
-    const { known: certificates } = await readKnownCertificates(swarm.control(), read);
-    const hosts = new Set(certificates.flatMap(({ names }) => names));
-    return [...hosts].map((host) => ({ host, endsMs: servedFor(certificates, host, nowMs)?.endsMs ?? 0 }));
   }
 
   #startDelays(tasks: readonly Task[]): readonly number[] {

@@ -1,8 +1,6 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
-import type { Occurrence } from "../../lib/base/meter.ts";
+import type { Metric, Occurrence } from "../../lib/base/meter.ts";
 import { usedRatio } from "../../swarm/shared/mod.ts";
-import type { Finding, HostSummary, LinkGauges } from "../doctor/mod.ts";
-import { backupAges } from "../backups/swarm/metrics.ts";
 import type { MetricSources } from "./sources.ts";
 import type { SwarmView } from "./swarm-view.ts";
 import type { LinkCounts } from "./traffic.ts";
@@ -19,7 +17,7 @@ export interface Sample {
   readonly swarm: SwarmView;
   /** The traffic since the last sample, by network. */
   readonly traffic: ReadonlyMap<string, LinkCounts>;
-  readonly glance: HostSummary;
+  readonly ofFeatures: readonly Metric[];
 }
 
 /**
@@ -37,7 +35,7 @@ export class WeftMetrics {
   readonly #flows;
   readonly #flowDrops;
   readonly #traffic;
-  readonly #gauges = new Map<string, Gauge>();
+  readonly #sampled = new Map<string, Counter | Gauge>();
 
   constructor(registry: Registry) {
     this.#registry = registry;
@@ -95,7 +93,7 @@ export class WeftMetrics {
     this.#requestDurations.observe(seconds);
   }
 
-  async sample({ sources, swarm, traffic, glance }: Sample): Promise<void> {
+  async sample({ sources, swarm, traffic, ofFeatures }: Sample): Promise<void> {
     const { host, networks, members } = sources;
     this.#set("weft_build_info", "Weft's version", [[{ version: host.weftVersion }, 1]]);
     const all = await networks.list();
@@ -115,10 +113,7 @@ export class WeftMetrics {
         return ratio === undefined ? [] : [[{ network: network.spec.name }, ratio] as const];
       }),
     );
-    this.#sampleTables(glance);
-    this.#sampleLoad(glance);
-    this.#sampleLinks(sources.doctor.linkGauges());
-    this.#sampleCertificates(sources, swarm);
+    this.#sampleCertificates(sources);
     const peers = members();
     this.#set(
       "weft_peers",
@@ -138,29 +133,7 @@ export class WeftMetrics {
     this.#set("weft_service_tasks_running", "Running tasks of a service; on managers", [
       ...tasks.map(({ service, running }) => [{ service }, running] as const),
     ]);
-    this.#set(
-      "weft_backup_age_seconds",
-      "Age of the last good backup of a volume or of the swarm's records; on managers",
-      swarm.backups === undefined ? [] : backupAges(swarm.backups, Date.now()),
-    );
-    this.#set(
-      "weft_doctor_findings",
-      "What weft doctor finds wrong on this host; on managers also in the swarm",
-      [...tally(glance.findings)].map(([key, count]) => {
-        const [code = "", severity = ""] = key.split(" ");
-        return [{ code, severity }, count];
-      }),
-    );
-    this.#set(
-      "weft_failing_calls_ratio",
-      "The part of the connections or packets that fail where weft doctor has found failing calls; on managers",
-      glance.findings.flatMap(({ code, calls }) => {
-        if (calls === undefined) return [];
-        const { callers, callee, port, replica, nodes, share } = calls;
-        const ends = { caller: callers.join(","), callee, port: String(port) };
-        return [[{ code, ...ends, replica: replica ?? "", node: nodes.join(",") }, share] as const];
-      }),
-    );
+    for (const metric of ofFeatures) this.#replace(metric);
     for (const [network, counts] of traffic) {
       for (const field of Object.keys(this.#traffic) as (keyof LinkCounts)[]) {
         this.#traffic[field].inc({ network }, counts[field]);
@@ -168,46 +141,7 @@ export class WeftMetrics {
     }
   }
 
-  #sampleTables({ connections, neighbours }: HostSummary): void {
-    const ratio = (fill: HostSummary["connections"]) =>
-      fill === undefined ? [] : [[{}, fill.used / fill.limit] as const];
-    this.#set("weft_conntrack_used_ratio", "How full the kernel's connection tracking table is", ratio(connections));
-    this.#set("weft_neighbours_used_ratio", "How full the kernel's neighbour table is", ratio(neighbours));
-  }
-
-  #sampleLoad({ load }: HostSummary): void {
-    const set = (name: string, help: string, value: number | undefined) =>
-      this.#set(name, `${help}, in the last minute`, value === undefined ? [] : [[{}, value]]);
-    set("weft_cpu_pressure_ratio", "Fraction of time that a process waited for a CPU", load.cpuPressure);
-    set("weft_cpu_steal_ratio", "Fraction of CPU time that the hypervisor withheld", load.cpuSteal);
-    set("weft_io_pressure_ratio", "Fraction of time that all work waited for a disk", load.ioPressure);
-    set("weft_store_slowest_write_seconds", "The longest write of weftd's store", load.slowestWriteMs / 1000);
-  }
-
-  #sampleLinks(links: readonly LinkGauges[]): void {
-    this.#set(
-      "weft_link_loss_ratio",
-      "Fraction of the latest probes to another host that got no answer",
-      links.flatMap(({ peer, lossRatios }) => lossRatios.map(([probe, ratio]) => [{ peer, probe }, ratio] as const)),
-    );
-    this.#set(
-      "weft_link_round_trip_seconds",
-      "Round trip to another host through an overlay",
-      links.flatMap(({ peer, roundTripMs }) =>
-        roundTripMs === undefined ? [] : [[{ peer }, roundTripMs / 1000] as const],
-      ),
-    );
-    this.#set(
-      "weft_link_problem_start_timestamp_seconds",
-      "Since when the link to another host has had a problem, as Unix time",
-      links.flatMap(({ peer, problem }) => {
-        if (problem === undefined) return [];
-        return [[{ peer, problem: problem.kind }, Math.round((Date.now() - problem.forMs) / 1000)] as const];
-      }),
-    );
-  }
-
-  #sampleCertificates({ swarm }: MetricSources, { hostCertificates }: SwarmView): void {
+  #sampleCertificates({ swarm }: MetricSources): void {
     const ends = swarm.certificatesEnd();
     this.#set(
       "weft_certificate_expiry_timestamp_seconds",
@@ -216,36 +150,30 @@ export class WeftMetrics {
         ? []
         : (["node", "root"] as const).map((kind) => [{ kind }, Math.floor(ends[kind].getTime() / 1000)]),
     );
-    this.#set(
-      "weft_http_certificate_expiry_timestamp_seconds",
-      "When the certificate of an HTTPS host expires, as Unix time; on managers",
-      hostCertificates.map(({ host, endsMs }) => [{ host }, Math.floor(endsMs / 1000)]),
-    );
   }
 
   #counter(name: string, help: string, labelNames: readonly string[]): Counter {
     return new Counter({ name, help, labelNames: [...labelNames], registers: [this.#registry] });
   }
 
-  /** Replaces all series of a gauge. */
-  #set(name: string, help: string, series: readonly (readonly [Readonly<Record<string, string>>, number])[]): void {
-    const labelNames = Object.keys(series[0]?.[0] ?? {});
-    let gauge = this.#gauges.get(name);
-    if (gauge === undefined) {
-      if (series.length === 0) return;
-      gauge = new Gauge({ name, help, labelNames, registers: [this.#registry] });
-      this.#gauges.set(name, gauge);
-    }
-    gauge.reset();
-    for (const [labels, value] of series) gauge.set(labels, value);
+  #set(name: string, help: string, series: Metric["series"]): void {
+    this.#replace({ name, help, series });
   }
-}
 
-function tally(findings: readonly Finding[]): ReadonlyMap<string, number> {
-  const counts = new Map<string, number>();
-  for (const { code, severity } of findings) {
-    const key = `${code} ${severity}`;
-    counts.set(key, (counts.get(key) ?? 0) + 1);
+  /** Replaces all series of a metric. */
+  #replace({ name, help, series, isCounter, labelNames }: Metric): void {
+    let metric = this.#sampled.get(name);
+    if (metric === undefined) {
+      if (series.length === 0 && labelNames === undefined) return;
+      const names = labelNames ?? Object.keys(series[0]?.[0] ?? {});
+      const options = { name, help, labelNames: [...names], registers: [this.#registry] };
+      metric = isCounter ? new Counter(options) : new Gauge(options);
+      this.#sampled.set(name, metric);
+    }
+    metric.reset();
+    for (const [labels, value] of series) {
+      if (metric instanceof Gauge) metric.set(labels, value);
+      else metric.inc(labels, value);
+    }
   }
-  return counts;
 }

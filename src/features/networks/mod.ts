@@ -4,4 +4,4 @@
  */
 export type { NetworkView } from "./reports/mod.ts";
 export { readProgress, updateNetwork } from "./update.ts";
-export { type NetworkViews, networkHandlers, openNetworkViews } from "./views.ts";
+export type { NetworkViews } from "./views.ts";

@@ -50,14 +50,14 @@ const networksPerTurn = 128;
 const onlyThisHost = "not checked: other hosts' kernels, which only a swarm's manager can read";
 
 export function networkHandlers(
-  reader: () => NetworkReader,
+  reader: NetworkReader,
   containers: () => Promise<readonly ContainerRecord[]>,
 ): NodeHandlers<typeof NetworkCalls> {
   return {
-    listNetworks: async (_request, signal) => ({ layouts: await reader().layouts(signal) }),
-    readNetwork: ({ networkId, serviceIds }, signal) => reader().read(networkId, serviceIds, signal),
-    getAppliedNetwork: ({ networkId }) => reader().applied(networkId),
-    listContainers: () => ({ containers: reader().containers() }),
+    listNetworks: async (_request, signal) => ({ layouts: await reader.layouts(signal) }),
+    readNetwork: ({ networkId, serviceIds }, signal) => reader.read(networkId, serviceIds, signal),
+    getAppliedNetwork: ({ networkId }) => reader.applied(networkId),
+    listContainers: () => ({ containers: reader.containers() }),
     listFixedAddresses: async (request) => ({ containers: listFixedAddresses(await containers(), request) }),
   };
 }

@@ -11,6 +11,7 @@ import {
 import { EngineError } from "../../lib/base/errors.ts";
 import { type IpAddress, tryParseIp } from "../../lib/base/ip.ts";
 import { describeMissingNodes } from "../../lib/problems/mod.ts";
+import type { ServiceChange } from "../../swarm/feature/mod.ts";
 import { isProxyService } from "../http-routing/mod.ts";
 import { affectsVerdicts } from "./affects-verdicts.ts";
 import { type AuditSources, suggestFromAudit } from "./audit.ts";
@@ -22,13 +23,7 @@ import { type ListFilter, listPolicy, type PolicyList } from "./list.ts";
 import { findContainer } from "./node-handlers.ts";
 import { confirmOnNodes, findOnNodes, type NodeStatus } from "./nodes.ts";
 import type { Suggestion } from "./suggest.ts";
-import {
-  type ContainerChange,
-  type ContainerReview,
-  reviewContainer,
-  type ServiceChange,
-  serviceWarnings,
-} from "./warnings.ts";
+import { type ContainerChange, type ContainerReview, reviewContainer, serviceWarnings } from "./warnings.ts";
 import { listServices } from "./workloads.ts";
 
 export interface PolicyControlOptions extends AuditSources {

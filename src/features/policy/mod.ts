@@ -4,8 +4,4 @@
  */
 
 export { type CheckReport, checkConnection } from "./check.ts";
-export { ComposeServices } from "./compose-services.ts";
 export { PolicyControl } from "./control.ts";
-export { policyHandlers } from "./node-handlers.ts";
-export { policySwarmHooks } from "./swarm-hooks.ts";
-export type { ServiceChange } from "./warnings.ts";

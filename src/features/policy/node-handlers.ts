@@ -38,13 +38,13 @@ export function findContainer(policy: Pick<HostPolicy, "containers">, term: stri
   );
 }
 
-export function policyHandlers(policy: () => HostPolicy): NodeHandlers<typeof PolicyCalls> {
+export function policyHandlers(policy: HostPolicy): NodeHandlers<typeof PolicyCalls> {
   return {
-    findParticipant: ({ term }) => ({ participant: findContainer(policy(), term) }),
-    listParticipants: () => ({ participants: plainContainersOf(policy()) }),
+    findParticipant: ({ term }) => ({ participant: findContainer(policy, term) }),
+    listParticipants: () => ({ participants: plainContainersOf(policy) }),
     async waitForRules({ digest, networkRules }, signal) {
-      await policy().settleNetworks(Object.fromEntries(networkRules.map(({ id, labels }) => [id, labels])), signal);
-      await policy().inForce(digest, signal);
+      await policy.settleNetworks(Object.fromEntries(networkRules.map(({ id, labels }) => [id, labels])), signal);
+      await policy.inForce(digest, signal);
       return {};
     },
   };

@@ -1,4 +1,5 @@
 // The warnings about network policy that the docker command prints after a change.
+
 import { isDeepStrictEqual } from "node:util";
 import {
   fullServiceName,
@@ -11,6 +12,7 @@ import {
 } from "../../core/network/mod.ts";
 import type { Labels } from "../../lib/base/labels/model.ts";
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import type { ServiceChange } from "../../swarm/feature/mod.ts";
 import { workloadOfService } from "../../swarm/shared/mod.ts";
 import { unknownGatewayWarnings } from "../edge/mod.ts";
 import { type Mistake, mistakeFinder, type Named } from "./mistakes.ts";
@@ -36,12 +38,6 @@ async function mistakesOf(sources: WorkloadSources, { identity, labels }: Worklo
   // Compose may not have created the other containers yet, so only a likeness within the project shows a mistake.
   const project = listContainers(sources).filter((one) => one.identity.stack === identity.stack);
   return mistakeFinder(project, sources.host.exists)(identity, labels).filter(({ hasSuggestion }) => hasSuggestion);
-}
-
-export interface ServiceChange {
-  /** Undefined for a new service. */
-  readonly before: Service | undefined;
-  readonly after: Service;
 }
 
 export async function serviceWarnings(

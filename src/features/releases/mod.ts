@@ -3,8 +3,5 @@
  * leader's checks of each release. `deploy/` is the client, and shares `rules/` and `records/` with it.
  */
 
-export { deployLockKind } from "./deploy-locks.ts";
 export { forecastRelease } from "./release-forecast.ts";
 export { releaseImageKind } from "./release-images.ts";
-export { releaseKind } from "./release-kind.ts";
-export { releasesSwarmHooks } from "./swarm-hooks.ts";

@@ -5,7 +5,7 @@
 export type { FailingCalls } from "./failing-calls.ts";
 export { type HostTraffic, openHostTraffic } from "./host-traffic.ts";
 export type { Call, End } from "./model.ts";
-export { maxDurationMs, minDurationMs, trafficHandlers } from "./node-calls.ts";
+export { maxDurationMs, minDurationMs } from "./node-calls.ts";
 export type { Place } from "./place.ts";
 export { readFailingCalls } from "./read-failures.ts";
 export { groupings, measureCalls } from "./swarm-traffic.ts";

@@ -87,3 +87,8 @@ export function json(value: unknown, status = 200): Reply {
 export function empty(status = 204): Reply {
   return { kind: "empty", status };
 }
+
+/** The newline at the end is there because Go's encoder adds one. It is convenient in a shell. */
+export function jsonBytes(value: unknown): Buffer {
+  return Buffer.from(`${JSON.stringify(value)}\n`);
+}

@@ -1,4 +1,4 @@
-import { EngineError, type ErrorCode, messageOf } from "../base/errors.ts";
+import { EngineError, type ErrorCode, hasCode, messageOf } from "../base/errors.ts";
 
 /** The only table from kinds of errors to HTTP status codes. */
 export const statuses: Readonly<Record<ErrorCode, number>> = {
@@ -40,4 +40,13 @@ export function errorBody(
 
 export function invalid(message: string): EngineError {
   return new EngineError("invalid", message);
+}
+
+export async function unlessMissing<T>(lookup: Promise<T>): Promise<T | undefined> {
+  try {
+    return await lookup;
+  } catch (error) {
+    if (hasCode(error, "not-found")) return undefined;
+    throw error;
+  }
 }

@@ -1,4 +1,5 @@
-import type * as z from "zod";
+import * as z from "zod";
+import { namedObject } from "../wire/json/named-object.ts";
 
 export { type JsonOf, namedObject } from "../wire/json/named-object.ts";
 
@@ -17,3 +18,8 @@ export interface Operation {
 }
 
 export type Operations = Readonly<Record<`${"GET" | "POST"} /weft/${string}`, Operation>>;
+
+export const missingNode = namedObject("MissingNode", {
+  node: z.string().describe("Its host name."),
+  reason: z.string().describe("Why its part is missing."),
+});

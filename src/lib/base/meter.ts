@@ -44,3 +44,14 @@ export async function timed<T>(meter: Meter, activity: Activity, act: () => Prom
   meter.took(activity, performance.now() - startedMs);
   return result;
 }
+
+/** A metric that is read when Prometheus requests it, with all of its series. */
+export interface Metric {
+  readonly name: string;
+  readonly help: string;
+  readonly series: readonly (readonly [labels: Readonly<Record<string, string>>, value: number])[];
+  /** By default it is a gauge. */
+  readonly isCounter?: boolean;
+  /** With these it is listed before it has a series. */
+  readonly labelNames?: readonly string[];
+}

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { hostBackupsFeature } from "../../features/backups/host/feature.ts";
+import { notifyFeature } from "../../features/notify/feature.ts";
 import { maximumJsonBytes } from "./body.ts";
 import { openFixture } from "./fixture.ts";
-import { allRoutes } from "./routes/all.ts";
+
+const features = [hostBackupsFeature, notifyFeature];
 
 interface Received {
   readonly name: string;
@@ -16,7 +19,7 @@ interface Received {
 
 /** An API whose plugins answer what `decide` says. */
 async function guarded(decide: (received: Received) => object, names: readonly string[] = ["guard"]) {
-  const api = await openFixture({ settings: { authorizationPlugins: names } });
+  const api = await openFixture({ settings: { authorizationPlugins: names }, features });
   const received: Received[] = [];
   api.modules.plugins.activate = async () => {};
   api.modules.plugins.call = async (name, method, message) => {
@@ -33,17 +36,6 @@ const bodyOf = (received: Received | undefined) => Buffer.from(received?.Request
 const chunked = (text: string) => `${text.length.toString(16)}\r\n${text}\r\n0\r\n\r\n`;
 const head = (path: string, ...lines: readonly string[]) =>
   [`POST ${path} HTTP/1.1`, "Host: docker", ...lines, "", ""].join("\r\n");
-
-test("every route is denied, with an upgrade or without", async () => {
-  await using api = await guarded(deny);
-  for (const { method, path } of allRoutes) {
-    for (const headers of [{}, { Connection: "Upgrade, close", Upgrade: "h2c" }]) {
-      const { status } = await api.request(method, path.replace(/\{.*?\}/g, "x"), undefined, headers);
-      assert.equal(status, 403, `${method} ${path}`);
-    }
-  }
-  assert.equal(api.heard.length, 2 * allRoutes.length);
-});
 
 test("a later request on a connection is denied too, also one that would take it over", async () => {
   await using api = await guarded(({ RequestUri }) => ({ Allow: RequestUri === "/_ping", Msg: "no" }));

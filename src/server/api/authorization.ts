@@ -4,11 +4,11 @@ import { TLSSocket } from "node:tls";
 import * as z from "zod";
 import type { Plugins } from "../../core/network/mod.ts";
 import type { Call, Reply, User } from "../../lib/api/call.ts";
+import { jsonBytes } from "../../lib/api/call.ts";
 import { decodeBody } from "../../lib/api/go-json.ts";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
 import type { Log } from "../../lib/base/log.ts";
 import { flag, text } from "../../lib/wire/json/go-fields.ts";
-import { jsonBytes } from "./body.ts";
 import type { ApiModules, Route } from "./modules.ts";
 import { refuseAmbiguousJson } from "./parse/ambiguous-json.ts";
 

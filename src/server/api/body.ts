@@ -58,11 +58,6 @@ export function isJsonType(contentType: string | undefined): boolean {
   return contentType?.split(";", 1)[0]?.trim().toLowerCase() === "application/json";
 }
 
-/** The newline at the end is there because Go's encoder adds one. It is convenient in a shell. */
-export function jsonBytes(value: unknown): Buffer {
-  return Buffer.from(`${JSON.stringify(value)}\n`);
-}
-
 const parameter = /^\s*[\w!#$%&'*+.^`|~-]+\s*=\s*(?:[\w!#$%&'*+.^`|~-]+|"(?:[^"\\]|\\.)*")\s*$/;
 
 /** compat: the messages are those of Go's `mime`. */

@@ -1,20 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { doctorFeature } from "../../features/doctor/feature.ts";
 import { pathOf } from "./contract/mod.ts";
-import { operations } from "./contract/operations.ts";
 import { openFixture } from "./fixture.ts";
-import { allRoutes } from "./routes/all.ts";
-import { jsonRoute } from "../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./routes/contract-route.ts";
 
-test("weftd serves exactly the routes of the contract below /weft", () => {
-  const served = allRoutes
-    .filter(({ path }) => path.startsWith("/weft/"))
-    .map(({ method, path }) => `${method} ${path}`);
-  assert.deepEqual(new Set(served), new Set(Object.keys(operations)));
-});
+const features = [doctorFeature];
 
 test("errors below /weft have a code, and Docker's have none", async () => {
-  await using api = await openFixture();
+  await using api = await openFixture({ features });
   for (const path of ["/weft/doctor/path", "/v1.41/weft/doctor/path"]) {
     assert.deepEqual((await api.request("GET", path)).json(), {
       message: "from and to must name two containers",

@@ -1,5 +1,6 @@
 import { EngineError } from "../../lib/base/errors.ts";
-import type { ApiSettings, HostFacts } from "./modules.ts";
+import type { HostFacts } from "../../swarm/feature/mod.ts";
+import type { ApiSettings } from "./modules.ts";
 
 export const fakeHost: HostFacts = {
   id: "28b23732-ef05-4711-92bf-a51b97d9b079",

@@ -3,6 +3,7 @@ import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLog } from "../../lib/base/log.ts";
+import type { AnyFeature, Feature } from "../../swarm/feature/mod.ts";
 import { type FakeModules, fakeModules } from "./fake.ts";
 import type { ApiSettings } from "./modules.ts";
 import { type ApiOptions, openApi } from "./server.ts";
@@ -57,13 +58,17 @@ export class Client {
   }
 }
 
-export async function openFixture(
-  options: { readonly settings?: Partial<ApiSettings> } & Pick<ApiOptions, "headTimeoutMs" | "maxDiscardedBytes"> = {},
-): Promise<ApiFixture> {
-  const { settings, ...limits } = options;
+interface FixtureOptions extends Pick<ApiOptions, "headTimeoutMs" | "maxDiscardedBytes"> {
+  readonly settings?: Partial<ApiSettings>;
+  /** They are not started. */
+  readonly features?: readonly AnyFeature[];
+}
+
+export async function openFixture(options: FixtureOptions = {}): Promise<ApiFixture> {
+  const { settings, features, ...limits } = options;
   const directory = await mkdtemp(join(tmpdir(), "weft-api-"));
   const socketPath = join(directory, "sock");
-  const modules = fakeModules(settings);
+  const modules = fakeModules(settings, features as readonly Feature[] | undefined);
   const api = await openApi(
     {
       modules,

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { jsonBytes } from "./body.ts";
+import { jsonBytes } from "../../lib/api/call.ts";
 import { ShapedList, sendJson } from "./json-response.ts";
 
 /** A server that responds with the value that it is asked for. */

@@ -2,14 +2,20 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { swarmBackupsFeature } from "../../features/backups/swarm/feature.ts";
+import { httpRoutingFeature } from "../../features/http-routing/api/feature.ts";
+import { notifyFeature } from "../../features/notify/feature.ts";
+import { releasesFeature } from "../../features/releases/feature.ts";
 import { makeCertificate } from "../../lib/base/testing-certificate.ts";
 import { needsProgram } from "../../lib/base/testing-programs.ts";
 import { openFixture } from "./fixture.ts";
 
+const features = [httpRoutingFeature, notifyFeature, swarmBackupsFeature, releasesFeature];
+
 type Type = "secret" | "config";
 
 async function openManager(t: TestContext) {
-  const api = await openFixture();
+  const api = await openFixture({ features });
   t.after(() => api[Symbol.asyncDispose]());
   const post = async (path: string, body: object) => {
     const { status, text } = await api.request("POST", path, body);

@@ -1,34 +1,15 @@
 // Users remove all secrets or configs in one command, and rely on the refusal for those that are in use. The manager that
 // gets the request decides: the leader cannot tell it from a feature's own removal if an earlier release has forwarded it.
 
-import { repositoryKind } from "../../features/backups/swarm/mod.ts";
-import { httpKinds } from "../../features/http-routing/mod.ts";
-import { receiverKind } from "../../features/notify/mod.ts";
-import { deployLockKind, releaseKind } from "../../features/releases/mod.ts";
 import { invalid } from "../../lib/api/errors.ts";
 import { shell } from "../../lib/base/foreign-text.ts";
 import { referencesOfService } from "../../swarm/manager/mod.ts";
-import {
-  listRecordObjects,
-  loginKind,
-  type RecordKind,
-  type RecordObject,
-  recordsAmong,
-  stackLabel,
-} from "../../swarm/shared/mod.ts";
+import { listRecordObjects, loginKind, type RecordObject, recordsAmong, stackLabel } from "../../swarm/shared/mod.ts";
 import type { ApiModules } from "./modules.ts";
 
-const kinds: readonly RecordKind<unknown>[] = [
-  receiverKind,
-  repositoryKind,
-  loginKind,
-  ...httpKinds,
-  releaseKind,
-  deployLockKind,
-];
-
 /** @param term the name or id in the user's request. @throws {EngineError} if one of Weft's features needs the target. */
-export async function checkUnused({ swarm, clock }: ApiModules, target: RecordObject, term: string): Promise<void> {
+export async function checkUnused(modules: ApiModules, target: RecordObject, term: string): Promise<void> {
+  const { swarm, clock, features } = modules;
   const control = swarm.control();
   const { type, id, name, labels } = target;
   const specs = (await control.services()).map(({ spec }) => spec);
@@ -41,7 +22,7 @@ export async function checkUnused({ swarm, clock }: ApiModules, target: RecordOb
     secret: await listRecordObjects(control, "secret"),
     config: await listRecordObjects(control, "config"),
   };
-  for (const kind of kinds) {
+  for (const kind of [loginKind, ...features.flatMap(({ recordKinds = [] }) => recordKinds)]) {
     const use = await kind.useOf(target, recordsAmong(all[kind.type], kind), control);
     if (use === undefined || (use.remedy === undefined && term === name)) continue;
     if (use.untilMs !== undefined && use.untilMs <= clock.wall().getTime()) continue;

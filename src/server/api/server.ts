@@ -10,6 +10,7 @@ import { Duplex, Readable } from "node:stream";
 import type { TlsOptions } from "node:tls";
 import { SocketFiles } from "../../core/kernel/mod.ts";
 import type { Call, Reply } from "../../lib/api/call.ts";
+import { jsonBytes } from "../../lib/api/call.ts";
 import { errorBody, errorResponse } from "../../lib/api/errors.ts";
 import { Query } from "../../lib/api/query.ts";
 import { currentVersion, formatVersion, splitVersion } from "../../lib/api/version.ts";
@@ -19,7 +20,7 @@ import type { Log } from "../../lib/base/log.ts";
 import { Turns } from "../../lib/base/pacer.ts";
 import { acceptHijack, type Hijacked, openFront, refuseHijack } from "../../lib/wire/http/mod.ts";
 import { authorized, authorizersOf, userOf } from "./authorization.ts";
-import { isJsonType, jsonBytes, maximumJsonBytes, parseJson, readBody } from "./body.ts";
+import { isJsonType, maximumJsonBytes, parseJson, readBody } from "./body.ts";
 import { browserRefusal } from "./browsers.ts";
 import { sendJson } from "./json-response.ts";
 import { type Listener, type Listening, listenAll } from "./listener.ts";
@@ -99,7 +100,7 @@ class ApiServer {
   constructor(options: ApiOptions, signal: AbortSignal) {
     this.#modules = options.modules;
     this.#log = options.log;
-    this.#router = new Router(options.routes ?? allRoutes);
+    this.#router = new Router(options.routes ?? allRoutes(options.modules.features));
     this.#signal = signal;
     this.#headTimeoutMs = options.headTimeoutMs ?? headTimeoutMs;
     this.#maxDiscardedBytes = options.maxDiscardedBytes ?? maxDiscardedBytes;

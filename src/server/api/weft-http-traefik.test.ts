@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create as message } from "@bufbuild/protobuf";
+import { httpRoutingFeature } from "../../features/http-routing/api/feature.ts";
 import { defaultSettings, proxyService, servedRoutersMigration } from "../../features/http-routing/mod.ts";
 import { parseJsonObject } from "../../lib/base/json.ts";
 import { type Service, ServiceSchema } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import type { View } from "../../swarm/shared/mod.ts";
 import type { HttpPreview, HttpStatus } from "./contract/mod.ts";
 import { type ApiFixture, openFixture } from "./fixture.ts";
+
+const features = [httpRoutingFeature];
 
 const flags = [
   "--providers.swarm.exposedByDefault=false",
@@ -45,7 +48,7 @@ function router(name: string, more: object = {}) {
 
 /** A swarm in which Traefik serves only `shop` and `two` on its public port. */
 async function swarmWith(container: object = { Args: flags }): Promise<ApiFixture> {
-  const api = await openFixture();
+  const api = await openFixture({ features });
   await post(api, "/swarm/init", { ListenAddr: "0.0.0.0:2377" });
   for (const Name of ["front", "back"]) await post(api, "/networks/create", { Name, Driver: "overlay" });
   // The fake gives all new networks one id.

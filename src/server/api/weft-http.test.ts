@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createPrivateKey } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { httpRoutingFeature } from "../../features/http-routing/api/feature.ts";
 import {
   accountSecretName,
   parseAccountLabels,
@@ -17,8 +18,10 @@ import { isTrusted } from "../../swarm/shared/mod.ts";
 import type { HttpStatus } from "./contract/mod.ts";
 import { type ApiFixture, openFixture } from "./fixture.ts";
 
+const features = [httpRoutingFeature];
+
 async function manager(): Promise<ApiFixture> {
-  const api = await openFixture();
+  const api = await openFixture({ features });
   await api.request("POST", "/swarm/init", { ListenAddr: "0.0.0.0:2377" });
   return api;
 }

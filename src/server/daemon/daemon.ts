@@ -1,17 +1,19 @@
 import { join } from "node:path";
 import { cgroupFacts } from "../../core/engine/mod.ts";
+import { isFeatureDisabled } from "../../core/kernel/mod.ts";
+import type { NetworkModule } from "../../core/network/mod.ts";
 import { Plugins, pluginDirectories } from "../../core/network/mod.ts";
-import { installRestored } from "../../features/backups/host/mod.ts";
 import { type Meter, noMeter } from "../../lib/base/meter.ts";
 import { serviceVariables } from "../../lib/base/service-variables.ts";
 import { engineId, sealKey } from "../../lib/store/mod.ts";
+import type { FeatureHost, HostFacts } from "../../swarm/feature/mod.ts";
 import {
   type Api,
   type ApiModules,
   BuildClients,
   dockerVersion,
   EventLog,
-  type HostFacts,
+  helpersForFeatures,
   openApi,
 } from "../api/mod.ts";
 import { apiSettings } from "./api-settings.ts";
@@ -21,6 +23,8 @@ import { closeToOthers, ensureWritable } from "./directories.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 import { shownEngineId } from "./engine-id.ts";
 import { publishEvents } from "./events.ts";
+import { runStep } from "./feature-steps.ts";
+import { allFeatures } from "./features.ts";
 import { becomeHostDaemon, encloseDockersFiles, recordReady } from "./host-daemon/presence.ts";
 import { gatherHostFacts } from "./host-facts.ts";
 import { HostShutdown } from "./host-shutdown.ts";
@@ -49,7 +53,7 @@ export interface Daemon extends AsyncDisposable {
  * answers are correct.
  */
 export async function openDaemon(options: DaemonOptions, signal: AbortSignal): Promise<Daemon> {
-  const { config, log, clock } = options;
+  const { config, log, clock, random, restart } = options;
   await using stack = new AsyncDisposableStack();
   const { dataRoot, execRoot, pidFile, apiGroup } = config();
   const weftRoot = join(dataRoot, "weft");
@@ -64,28 +68,35 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   stack.use(await claimPidFile(join(weftRoot, "weftd.pid"), "data root's lock"));
   if (options.host !== undefined) stack.use(await becomeHostDaemon(options.host, pidFile, log));
 
-  if (await installRestored(dataRoot)) log.info("restored the state from a backup");
+  const features = isFeatureDisabled("features") ? [] : allFeatures;
+  const { promise: networkOpened, resolve: onNetwork } = Promise.withResolvers<NetworkModule>();
+  const environment = () => ({ ...process.env, ...config().registry.proxyEnvironment });
+  const logOf = (room: string) => log.child({ room });
+  const prepared = await runStep<FeatureHost>(
+    features,
+    { config, clock, random, restart, weftRoot, environment, logOf, networkOpened, meter: noMeter },
+    (feature, host) => feature.prepare?.(host, stack),
+  );
   if (options.host !== undefined) await encloseDockersFiles(dataRoot, log);
   await closeToOthers([dataRoot, join(dataRoot, "volumes")], apiGroup);
   const events = new EventLog();
   const [key, id] = await Promise.all([sealKey(join(weftRoot, "seal.key")), engineId(join(weftRoot, "engine-id"))]);
-  const { metricsAddress } = config();
-  // This module is only loaded if metrics are served.
-  const metrics = metricsAddress && (await import("../../features/metrics/mod.ts")).openMetrics({ log });
   let lookupAt = Number.NEGATIVE_INFINITY;
   const meter: Meter = {
-    ...(metrics?.meter ?? noMeter),
+    ...prepared.meter,
     count(occurrence) {
       if (occurrence.kind === "dns") lookupAt = clock.now();
-      metrics?.meter.count(occurrence);
+      prepared.meter.count(occurrence);
     },
   };
   stack.use(monitorStalls({ log, meter, logFormat: config().logFormat }));
   const { promise: listening, resolve: listens } = Promise.withResolvers<void>();
   const served = Promise.withResolvers<ApiModules>();
   const identity = { weftRoot, sealKey: key, engineId: id };
-  const later = { listening, apiModules: served.promise };
-  const modules = stack.use(await openModules({ ...options, ...identity, ...later, meter }, signal));
+  const later = { listening, apiModules: served.promise, onNetwork };
+  const modules = stack.use(
+    await openModules({ ...options, ...identity, ...later, meter, features, prepared }, signal),
+  );
   if (options.host !== undefined) recordReady(options.host, modules.unappliedSettings(), log);
   stack.use(publishEvents(modules, events, clock));
   const host = await gatherHostFacts({ id: await shownEngineId(dataRoot, id), ...modules.runtime });
@@ -100,11 +111,12 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
     if (ending === "host") await shutdown.moveTasks();
     await stopContainers(modules, ending, options);
   });
-  const onResponse = metrics && { onResponse: metrics.answered };
+  const onResponse = prepared.onResponse && { onResponse: prepared.onResponse };
   served.resolve({ ...apiModules(modules, host, events, options), diskReserve });
-  if (metricsAddress && metrics) {
-    stack.use(await metrics.serve(metricsAddress, { ...modules, host, events, dockerVersion }));
-  }
+  const readMetrics = async () =>
+    (await Promise.all(features.map((feature) => feature.metrics?.(modules) ?? []))).flat();
+  const forFeatures = { ...modules, host, events, dockerVersion, readMetrics };
+  for (const feature of features) await feature.serve?.(forFeatures, stack);
   const api: Api = stack.use(
     await openApi(
       {
@@ -134,33 +146,17 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
 
 function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, options: DaemonOptions) {
   const { config, clock, log, recentLines } = options;
-  const { containers, images, builds, volumes, networks, swarm, clusterStore, backups, doctor } = modules;
+  const { clusterStore } = modules;
   // Each request requests the settings several times. A configuration is frozen, and SIGHUP brings another one.
   const settingsOf = new WeakMap<DaemonConfig, ReturnType<typeof apiSettings>>();
   return {
-    containers,
-    images,
-    builds,
-    volumes,
-    networks,
-    swarm,
-    backups,
-    swarmBackups: modules.swarmBackups,
-    doctor,
+    ...modules,
+    ...helpersForFeatures({ events, clock }),
     events,
     host,
     cgroups: cgroupFacts(),
     runc: async () => (await modules.runtime.runtimes("runc"))[0],
-    clock,
     recentLines,
-    unappliedSettings: modules.unappliedSettings,
-    notifications: modules.notifications,
-    edge: modules.edge,
-    flows: modules.flows,
-    traffic: modules.traffic,
-    networkViews: modules.networkViews,
-    policy: modules.policy,
-    composeServices: modules.composeServices,
     buildClients: new BuildClients(clock),
     plugins: new Plugins({ clock, log: log.child({ room: "api" }), directories: pluginDirectories }),
     log: log.child({ room: "api" }),

@@ -1,9 +1,7 @@
 // Gives each label of the table to the containers of several kinds of services, with the checks of all features.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ReceivedRoutes } from "../../features/http-routing/mod.ts";
 import { labelTable } from "../../lib/base/labels/table.ts";
-import { silentLog } from "../../lib/base/log.ts";
 import { Mount_Type } from "../../lib/wire/gen/swarm_types_pb.ts";
 import {
   type Changes,
@@ -13,7 +11,7 @@ import {
   versionOf,
 } from "../../swarm/manager/control/testing-services.ts";
 import { unadoptedLabelWarnings } from "../../swarm/shared/mod.ts";
-import { swarmFeatures } from "./features.ts";
+import { swarmFeatures } from "./testing-features.ts";
 
 const mounts = [{ type: Mount_Type.VOLUME, source: "data", target: "/data" }];
 const kinds: Readonly<Record<string, Changes>> = {
@@ -38,7 +36,7 @@ function wasRefused(name: string, kind: string): boolean {
 test("a containers' label that 0.7.0 accepted is accepted, and counts or is named", async () => {
   const counted = new Set<string>();
   for (const [kind, changes] of Object.entries(kinds)) {
-    await openServices(swarmFeatures(new ReceivedRoutes(silentLog)));
+    await openServices(swarmFeatures());
 
     for (const [listed, { examples, on }] of Object.entries(labelTable)) {
       const name = listed.replace(/[A-Z]+$/, "fabric");

@@ -1,11 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { arch, cpus, hostname, machine, release, totalmem } from "node:os";
 import { type ContainerdProcess, cgroupFacts, hasAppArmor } from "../../core/engine/mod.ts";
-import type { Runtime } from "../../features/doctor/mod.ts";
 import { packageVersion, sourceCommit } from "../../lib/base/installation.ts";
 import { ifUnreadable } from "../../lib/base/missing.ts";
 import { getOwn } from "../../lib/base/records.ts";
-import type { HostFacts } from "../api/mod.ts";
+import type { HostFacts, Runtime } from "../../swarm/feature/mod.ts";
 
 /** Collects the facts about this machine for `docker version` and `docker info`. */
 export async function gatherHostFacts(options: {

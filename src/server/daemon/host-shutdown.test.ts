@@ -24,7 +24,7 @@ test("during a slow move, containers with data stop after 15 s, and the move end
   const { clock, advance } = virtualTime();
   using shutdown = new HostShutdown(
     {
-      edge: { leave: async () => {} },
+      features: [],
       containers: {
         list: () => records,
         stopAll: async (isKept) => void events.push(...records.filter((one) => !isKept(one)).map(({ name }) => name)),

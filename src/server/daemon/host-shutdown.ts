@@ -1,9 +1,10 @@
 // The steps of a host's shutdown, or of weftd's stop, that need the other nodes.
+
 import { once } from "node:events";
 import { rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import { type ContainerRecord, type HostContainers, mayControlNetwork } from "../../core/engine/mod.ts";
-import type { Edge } from "../../features/edge/mod.ts";
+import type { Feature } from "../../swarm/feature/mod.ts";
 import type { OpenSwarm } from "../../swarm/node/mod.ts";
 import type { DaemonOptions } from "./modules/context.ts";
 import { sendServiceStatus } from "./service-manager.ts";
@@ -16,7 +17,7 @@ const dataSeconds = 15;
 interface Workloads {
   readonly containers: Pick<HostContainers, "list" | "stopAll">;
   readonly swarm: Pick<OpenSwarm, "announceShutdown" | "stopStayingTasks" | "stopTasks">;
-  readonly edge: Pick<Edge, "leave">;
+  readonly features: readonly Pick<Feature, "beforeShutdown">[];
 }
 
 type Options = Pick<DaemonOptions, "clock" | "log" | "isLastStop">;
@@ -63,12 +64,12 @@ export class HostShutdown implements Disposable {
   }
 
   async #move(): Promise<void> {
-    const { edge, swarm } = this.#workloads;
+    const { features, swarm } = this.#workloads;
     // The move does not wait for this, because `stopContainers` waits for the same containers.
     this.#stopWriters(this.#closed.signal).catch((error: unknown) =>
       this.#warn("cannot stop all containers with data", error),
     );
-    await edge.leave();
+    for (const feature of features) await feature.beforeShutdown?.(this.#workloads);
     await swarm
       .announceShutdown(this.#options.clock.timeout(moveSeconds * 1000))
       .catch((error: unknown) => this.#warn("cannot move all tasks to other nodes before the shutdown", error));

@@ -2,9 +2,9 @@ import { execFile } from "node:child_process";
 import { statSync } from "node:fs";
 import { promisify } from "node:util";
 import type { Containerd } from "../../core/engine/mod.ts";
-import type { Runtime } from "../../features/doctor/mod.ts";
 import { environmentFor } from "../../lib/base/program-environment.ts";
 import { findProgram } from "../../lib/base/programs.ts";
+import type { Runtime } from "../../swarm/feature/mod.ts";
 
 /** The time limit for containerd's response. It normally answers in a millisecond. */
 const responseTimeoutMs = 2000;

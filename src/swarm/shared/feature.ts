@@ -1,5 +1,5 @@
 // The interface by which a feature, such as HTTP routing, plugs into the swarm. The swarm calls these hooks, and a
-// feature calls `Swarm`. The daemon lists its features in daemon/modules/features.ts.
+// feature calls `Swarm`. The daemon lists its features in daemon/features.ts.
 
 import type { ContainerLifecycle, Images, TaskIdentity } from "../../core/engine/mod.ts";
 import type { Clock } from "../../lib/base/clock.ts";

@@ -140,6 +140,7 @@ export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export { isRollback, isUpdatePaused } from "./state/update-state.ts";
 export type * from "./swarm.ts";
 export { refusal } from "./texts.ts";
+export { unsupportedNodesWarning } from "./unsupported-nodes.ts";
 export { isLeftOut, maxIntervalMs, minIntervalMs, writtenVolumesOf } from "./volumes/backup-labels.ts";
 export type { BackupItem, BackupOverview, BackupStatus, BackupVolume } from "./volumes/backups.ts";
 export type { DataLocation } from "./volumes/inventory.ts";

@@ -1,5 +1,6 @@
 import type { ConsistentCopies, ContainerList, HostVolumes, Images, WrittenLayers } from "../../../core/engine/mod.ts";
 import type { Networks } from "../../../core/network/mod.ts";
+import type { Call } from "../../../lib/api/call.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Random } from "../../../lib/base/random.ts";
@@ -111,4 +112,11 @@ export interface Backups {
   restoreVolume(request: VolumeRestore, signal: AbortSignal): Promise<VolumeRestoreReport>;
   /** Restarts weftd after `restore`. */
   restart(): void;
+}
+
+/** The response may be sent much later, because it waits for authorization plugins. */
+export function restartAfterResponse(call: Call, backups: Backups): void {
+  const restart = () => setImmediate(() => call.signal.aborted || backups.restart());
+  if (call.gone.aborted) restart();
+  else call.gone.addEventListener("abort", restart, { once: true });
 }

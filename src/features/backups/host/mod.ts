@@ -3,8 +3,8 @@
  * images and volumes. The format is described in docs/backup.md. A restore prepares everything
  * beside this host's own state. The next start of weftd puts it in place before it opens anything.
  */
-export type { BackupRequest, Backups, CreatedBackup, RestoreReport, VolumeRestoreReport } from "./backups.ts";
-export type { BackupContents } from "./contents.ts";
+export type { Backups } from "./backups.ts";
+export { restartAfterResponse } from "./backups.ts";
 export { installRestored, readyDirectory, stagingDirectory } from "./staging.ts";
 export { extractOptions } from "./volume-files.ts";
 

@@ -8,6 +8,3 @@ export type { Report } from "./deps.ts";
 export { type Inventory, readInventory } from "./read-inventory.ts";
 export { Repository } from "./repository.ts";
 export { Restic } from "./restic.ts";
-export { repositoryKind } from "./settings.ts";
-export { openSwarmBackups, type SwarmBackups } from "./swarm-backups.ts";
-export { backupsSwarmHooks } from "./swarm-hooks.ts";

@@ -1,21 +1,22 @@
 import { hostNamespacePath } from "../../../core/network/mod.ts";
-import { namespaceToCapture, type Send, startTcpdump, wireFilter } from "../mod.ts";
 import { drained } from "../../../lib/api/backpressure.ts";
-import type { Accept, Call, EquivalentRequest } from "../../../lib/api/call.ts";
+import type { Accept, Call, EquivalentRequest, RouteFor } from "../../../lib/api/call.ts";
+import { jsonBytes } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import { formatVersion } from "../../../lib/api/version.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
 import { OnDispose } from "../../../lib/base/on-dispose.ts";
 import { wireConfirmation } from "../../../lib/base/weft-0.9/capture-summary.ts";
 import { encodeFrame } from "../../../lib/wire/http/mod.ts";
-import { jsonBytes } from "../../../server/api/body.ts";
-import type { CaptureSummary } from "../../../server/api/contract/mod.ts";
-import type { ApiModules, Route } from "../../../server/api/modules.ts";
-import { publishForContainer } from "../../../server/api/routes/container-event.ts";
-import { streamRoute } from "../../../lib/api/contract-routes.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
+import { namespaceToCapture, type Send, startTcpdump, wireFilter } from "../mod.ts";
+import type { CaptureSummary, captureOperations } from "./contract.ts";
+
+const { streamRoute } = contractRoutes<typeof captureOperations, RouteModules>();
 
 /** Weft's own API for `weft capture`. `remote-tasks/` takes it to the tasks of other nodes. */
-export const weftCaptureRoutes: readonly Route[] = [
+export const captureRoutes: readonly RouteFor<RouteModules>[] = [
   { ...streamRoute("POST /weft/containers/{id}/capture", { hijack: capture }), authorizedAs: asExec },
 ];
 
@@ -32,7 +33,7 @@ function asExec({ version, params, query }: Pick<Call, "version" | "params" | "q
   };
 }
 
-async function capture({ params, query, gone }: Call, modules: ApiModules, accept: Accept): Promise<undefined> {
+async function capture({ params, query, gone }: Call, modules: RouteModules, accept: Accept): Promise<undefined> {
   const { containers, networks, clock } = modules;
   const record = containers.find(params["id"] ?? "");
   const ofContainer = namespaceToCapture(record, { networks, isPrivileged: query.flag("privileged") });
@@ -57,7 +58,7 @@ async function capture({ params, query, gone }: Call, modules: ApiModules, accep
   );
 
   using tcpdump = await startTcpdump({ namespacePath, filter, format }, clock, gone);
-  publishForContainer(modules, record, "capture", { filter });
+  modules.publishForContainer(record, "capture", { filter });
 
   const connection = accept(false);
   const { stream } = connection;

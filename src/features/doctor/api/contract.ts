@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { doctorReport, networkReport, pathReport, serviceReport } from "../reports/mod.ts";
 import type { Operations } from "../../../lib/api/schema.ts";
+import { doctorReport, networkReport, pathReport, serviceReport } from "../reports/mod.ts";
 
 export type {
   Check,

@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { finding } from "../reports/mod.ts";
 import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
+import { finding } from "../reports/mod.ts";
 
 const linkHost = namedObject("LinkHost", {
   id: z.string().describe("The node's ID; with a cluster store, the host's address."),

@@ -1,12 +1,19 @@
+import type { RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../lib/api/errors.ts";
-import type { Route } from "../../../server/api/modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
+import type { Doctor } from "../doctor.ts";
+import type { doctorOperations } from "./contract.ts";
+import type { linkOperations } from "./links-contract.ts";
+
+type Modules = RouteModules & { readonly doctor: Doctor };
+const { jsonRoute } = contractRoutes<typeof doctorOperations & typeof linkOperations, Modules>();
 
 /**
  * Weft's own API for `weft doctor` and the dashboard. With `check`, which can be given several times, only these checks
  * are made.
  */
-export const weftDoctorRoutes: readonly Route[] = [
+export const doctorRoutes: readonly RouteFor<Modules>[] = [
   jsonRoute("GET /weft/doctor", async ({ query, gone }, { doctor }) => {
     const only = query.all("check");
     const measures = query.text("measure") === "" || query.flag("measure");

@@ -18,6 +18,7 @@ import { ifMissing, ifUnreadable } from "../../../lib/base/missing.ts";
 import { Pacer } from "../../../lib/base/pacer.ts";
 import type { Node } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import type { Runtime } from "../../../swarm/feature/mod.ts";
 import { nameOfNode, type Swarm } from "../../../swarm/shared/mod.ts";
 import type { Edge } from "../../edge/mod.ts";
 import { containerFacts } from "./containers.ts";
@@ -25,7 +26,7 @@ import { gatewayOverlapsIn, isMeshDisconnected } from "./gateway-bridge.ts";
 import type { LoadReader } from "./load.ts";
 import { findPortHolder } from "./port-holder.ts";
 import { readPrograms } from "./programs.ts";
-import type { Counters, Fill, HostReadings, ReadNetwork, Runtime, SwarmReadings, TakenPort } from "./readings.ts";
+import type { Counters, Fill, HostReadings, ReadNetwork, SwarmReadings, TakenPort } from "./readings.ts";
 import { readStrayAddress } from "./stray-address.ts";
 
 export interface ReadOptions {

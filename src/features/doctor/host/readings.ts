@@ -17,6 +17,7 @@ import type { HostTunnels } from "../../../core/underlay/mod.ts";
 import type { Cidr, IpAddress } from "../../../lib/base/ip.ts";
 import type { SocketAddress } from "../../../lib/base/socket-table.ts";
 import type { ContainerFacts } from "../../../lib/problems/mod.ts";
+import type { Runtime } from "../../../swarm/feature/mod.ts";
 import type { NodeAddressing, SwarmInfo } from "../../../swarm/shared/mod.ts";
 import type { EdgeReport, PeerStatus } from "../../edge/mod.ts";
 import type { HostLoad } from "./load.ts";
@@ -271,17 +272,3 @@ export interface SwarmReadings {
 
 /** Two samples of the host. Counters that have grown in between show what happens now. */
 export type Samples = readonly [before: HostReadings, now: HostReadings];
-
-/** The version of a program that runs containers, as the program itself reports it. */
-export interface Runtime {
-  readonly name: "runc" | "containerd";
-  /** The version, such as `1.1.5` or Debian's `1.1.5+ds1`. */
-  readonly version: string;
-  /**
-   * The source from which the program was built: a commit, or the version of Debian's package such as
-   * `1.1.5+ds1-1+deb12u1`.
-   */
-  readonly source: string;
-  /** The process id of a containerd that weftd has started. */
-  readonly pid?: number | undefined;
-}

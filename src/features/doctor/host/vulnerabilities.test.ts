@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Runtime } from "./readings.ts";
+import type { Runtime } from "../../../swarm/feature/mod.ts";
 import { findVulnerabilities } from "./vulnerabilities.ts";
 
 const found = (name: Runtime["name"], version: string, source = "") => {

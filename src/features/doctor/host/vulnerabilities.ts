@@ -1,8 +1,8 @@
 import { upgradeCommand } from "../../../lib/base/host-packages.ts";
 import { getOwn } from "../../../lib/base/records.ts";
+import type { Runtime } from "../../../swarm/feature/mod.ts";
 import { advise, commandLine } from "../remedy.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
-import type { Runtime } from "./readings.ts";
 import { isBefore } from "./releases.ts";
 
 interface Hole {

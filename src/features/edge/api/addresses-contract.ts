@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { addAddressBody, addressProgramBody, removeAddressBody } from "../../../server/api/contract/bodies.ts";
+import { addAddressBody, addressProgramBody, removeAddressBody } from "./bodies.ts";
 
 const addressStatus = namedObject("AddressStatus", {
   address: z.string().describe("The floating IPv4 or IPv6 address."),

@@ -1,10 +1,16 @@
+import type { RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { decodeBody } from "../../../lib/api/go-json.ts";
-import { addAddressBody, addressProgramBody, removeAddressBody } from "../../../server/api/contract/bodies.ts";
-import type { Route } from "../../../server/api/modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
+import type { EdgeApi } from "../edge.ts";
+import type { addressOperations } from "./addresses-contract.ts";
+import { addAddressBody, addressProgramBody, removeAddressBody } from "./bodies.ts";
+
+type Modules = RouteModules & { readonly edge: EdgeApi };
+const { jsonRoute } = contractRoutes<typeof addressOperations, Modules>();
 
 /** Weft's own API for `weft address` and `weft http addresses`. Workers only list the floating addresses. */
-export const weftAddressRoutes: readonly Route[] = [
+export const addressRoutes: readonly RouteFor<Modules>[] = [
   jsonRoute("GET /weft/addresses", async (_call, { edge }) => edge.addresses.list()),
   jsonRoute(
     "POST /weft/addresses",

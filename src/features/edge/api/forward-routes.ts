@@ -1,11 +1,16 @@
-import type { Call } from "../../../lib/api/call.ts";
+import type { Call, RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import { splice } from "../../../lib/base/splice.ts";
-import type { Route } from "../../../server/api/modules.ts";
-import { jsonRoute, streamRoute } from "../../../lib/api/contract-routes.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
+import type { EdgeApi } from "../edge.ts";
+import type { forwardOperations } from "./forward-contract.ts";
+
+type Modules = RouteModules & { readonly edge: EdgeApi };
+const { jsonRoute, streamRoute } = contractRoutes<typeof forwardOperations, Modules>();
 
 /** Weft's own API for `weft forward`. GET finds the container, and each POST carries one TCP connection to it. */
-export const weftForwardRoutes: readonly Route[] = [
+export const forwardRoutes: readonly RouteFor<Modules>[] = [
   jsonRoute("GET /weft/forward", async (call, { edge }) => await edge.locate(termOf(call), call.gone)),
   streamRoute("POST /weft/forward", {
     hijack: async (call, { edge }, accept) => {

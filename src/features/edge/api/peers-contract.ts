@@ -1,6 +1,7 @@
 import * as z from "zod";
+import { nameBody } from "../../../lib/api/bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { addPeerBody, nameBody } from "../../../server/api/contract/bodies.ts";
+import { addPeerBody } from "./bodies.ts";
 
 const gatewayStatus = namedObject("GatewayStatus", {
   state: z

@@ -2,7 +2,7 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type IpAddress, tryParseIp } from "../../../lib/base/ip.ts";
 import type { Swarm } from "../../../swarm/shared/mod.ts";
-import { unsupportedNodesWarning } from "../label-warnings.ts";
+import { unsupportedNodesWarning } from "../../../swarm/shared/mod.ts";
 import { programTimeoutMs } from "../operator-program.ts";
 import { type FloatingAddress, floatingAddressKind } from "../resources/floating-address.ts";
 import { hasAddress, holderOf, isOwnAddressProblem } from "./election.ts";

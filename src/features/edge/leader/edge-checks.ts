@@ -12,8 +12,15 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { contains, type IpAddress, isSpecial } from "../../../lib/base/ip.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
-import { decodeNetwork, isHostPort, isLive, nameOfNode, resourcesOf, type View } from "../../../swarm/shared/mod.ts";
-import { unsupportedNodesWarning } from "../label-warnings.ts";
+import {
+  decodeNetwork,
+  isHostPort,
+  isLive,
+  nameOfNode,
+  resourcesOf,
+  unsupportedNodesWarning,
+  type View,
+} from "../../../swarm/shared/mod.ts";
 import { type FloatingAddress, floatingAddressKind } from "../resources/floating-address.ts";
 
 export function admitFloatingAddress(

@@ -1,7 +1,6 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { httpClusterBody, httpOpeningsBody, httpSettingsBody, httpWaitBody } from "../../../server/api/contract/bodies.ts";
-import { missingNode } from "../../policy/flow-log/api/contract.ts";
+import { type JsonOf, missingNode, namedObject, type Operations } from "../../../lib/api/schema.ts";
+import { httpClusterBody, httpOpeningsBody, httpSettingsBody, httpWaitBody } from "./bodies.ts";
 
 const routeReport = namedObject("RouteReport", {
   route: z.string().describe("The route, such as `shop.example.com/api`."),

@@ -1,14 +1,14 @@
-import { isProxyService, proxyServiceName, type RouteRefusal } from "../mod.ts";
-import { checkConnection } from "../../policy/mod.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import { workloadOfService } from "../../../swarm/shared/mod.ts";
-import type { ApiModules } from "../../../server/api/modules.ts";
+import { checkConnection } from "../../policy/mod.ts";
+import { isProxyService, proxyServiceName, type RouteRefusal } from "../mod.ts";
 
 /**
  * Evaluates the connections of HTTP proxies to services, as `weft policy check` does.
  * @param options.isPlanned whether the services are not stored yet, so that no command can correct them.
  */
 export async function routeRefusal(
-  { swarm, networks }: Pick<ApiModules, "swarm" | "networks">,
+  { swarm, networks }: Pick<RouteModules, "swarm" | "networks">,
   { isPlanned = false } = {},
 ): Promise<RouteRefusal> {
   const specs = new Map((await networks.list()).map(({ id, spec }) => [id, spec]));

@@ -1,6 +1,14 @@
 // Tells clients which HTTP routes a change of services opens or stops.
+
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
+import type { Call } from "../../../lib/api/call.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
+import { keptProtectionNotes } from "../../../lib/base/labels/protecting.ts";
+import { type Secret, SecretSchema, type Service, ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import type { RouteModules, ServiceChange } from "../../../swarm/feature/mod.ts";
+import { stackLabel } from "../../../swarm/shared/mod.ts";
 import {
   affectsRoutes,
   describeRefusal,
@@ -21,31 +29,22 @@ import {
   routingState,
   servicesAt,
 } from "../mod.ts";
-import type { ServiceChange } from "../../policy/mod.ts";
-import type { Call } from "../../../lib/api/call.ts";
-import { decodeBody } from "../../../lib/api/go-json.ts";
-import { keptProtectionNotes } from "../../../lib/base/labels/protecting.ts";
-import { type Secret, SecretSchema, type Service, ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import { UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { stackLabel } from "../../../swarm/shared/mod.ts";
-import { httpOpeningsBody } from "../../../server/api/contract/bodies.ts";
-import type { ApiModules } from "../../../server/api/modules.ts";
-import { parseServiceSpec } from "../../../server/api/parse/service.ts";
+import { httpOpeningsBody } from "./bodies.ts";
 import { routeRefusal } from "./route-policy.ts";
 
-async function readSwarm({ swarm, networks }: ApiModules): Promise<EditedSwarm> {
+async function readSwarm({ swarm, networks }: RouteModules): Promise<EditedSwarm> {
   const { services, secrets, networkOf } = await readRoutingObjects(swarm.control(), networks);
   return { services: () => services, secrets: () => secrets, networkOf };
 }
 
 export async function readFormerRoutes({
   swarm,
-}: Pick<ApiModules, "swarm">): Promise<ReadonlyMap<string, FormerRoutes>> {
+}: Pick<RouteModules, "swarm">): Promise<ReadonlyMap<string, FormerRoutes>> {
   return new Map((await swarm.control().resources(formerRoutesKind)).map(({ name, value }) => [name, value]));
 }
 
 /** The warnings for a change that has been made. The leader's write has found its openings too, but Docker's protocol returns only the service. */
-export async function protectionWarnings(change: ServiceChange, modules: ApiModules): Promise<readonly string[]> {
+export async function protectionWarnings(change: ServiceChange, modules: RouteModules): Promise<readonly string[]> {
   const { before, after } = change;
   if (!isRouted(after) && !affectsRoutes(before, after)) return [];
   const swarm = await readSwarm(modules);
@@ -64,13 +63,13 @@ export function rollbackWarnings({ before, after }: ServiceChange): readonly str
   return keptProtectionNotes(before?.previousSpec?.annotations?.labels ?? {}, after.spec?.annotations?.labels ?? {});
 }
 
-export async function previewOpenings(call: Call, modules: ApiModules) {
+export async function previewOpenings(call: Call, modules: RouteModules) {
   const { services, removed } = decodeBody(httpOpeningsBody, await call.json(), "changes of services");
   const swarm = await readSwarm(modules);
   const stored = new Map(swarm.services().map((one) => [ownerOf(one).name, one]));
   const meta = { createdAt: timestampFromDate(modules.clock.wall()) };
   const written = services.map((body) => {
-    const spec = parseServiceSpec(body);
+    const spec = modules.parseServiceSpec(body);
     const name = spec.annotations?.name ?? "";
     const before = stored.get(name);
     return { before, after: { ...(before ?? create(ServiceSchema, { id: `new ${name}`, meta })), spec } };

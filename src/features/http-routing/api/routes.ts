@@ -1,3 +1,13 @@
+import type { Call, RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
+import { decodeBody } from "../../../lib/api/go-json.ts";
+import { EngineError, hasCode } from "../../../lib/base/errors.ts";
+import { conditionOf } from "../../../lib/problems/mod.ts";
+import type { Node, Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
+import { constraintsOf, meetsConstraints } from "../../../swarm/manager/mod.ts";
+import { evidenceOf, isTrusted, nameOfNode, type ServiceRecords, trustLabel } from "../../../swarm/shared/mod.ts";
 import { closedPortsOfService } from "../../doctor/mod.ts";
 import {
   ableLabel,
@@ -24,23 +34,15 @@ import {
   restoreProxies,
   routingFacts,
 } from "../mod.ts";
-import type { Call } from "../../../lib/api/call.ts";
-import { decodeBody } from "../../../lib/api/go-json.ts";
-import { EngineError, hasCode } from "../../../lib/base/errors.ts";
-import { conditionOf } from "../../../lib/problems/mod.ts";
-import type { Node, Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import { NodeStatus_State, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { constraintsOf, meetsConstraints } from "../../../swarm/manager/mod.ts";
-import { evidenceOf, isTrusted, nameOfNode, type ServiceRecords, trustLabel } from "../../../swarm/shared/mod.ts";
-import { httpClusterBody, httpSettingsBody, httpWaitBody } from "../../../server/api/contract/bodies.ts";
-import type { ApiModules, Route } from "../../../server/api/modules.ts";
-import { serviceStatus } from "../../../server/api/shapes/service.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { httpClusterBody, httpSettingsBody, httpWaitBody } from "./bodies.ts";
+import type { httpOperations } from "./contract.ts";
 import { routeRefusal } from "./route-policy.ts";
 import { previewOpenings, readFormerRoutes } from "./route-protection.ts";
 
+const { jsonRoute } = contractRoutes<typeof httpOperations, RouteModules>();
+
 /** Weft's own API for `weft http`: the proxies are a service too, and its spec keeps their settings. */
-export const weftHttpRoutes: readonly Route[] = [
+export const httpRoutes: readonly RouteFor<RouteModules>[] = [
   jsonRoute("GET /weft/http", status),
   jsonRoute("GET /weft/http/traffic", traffic),
   jsonRoute("POST /weft/http/enable", enable),
@@ -49,7 +51,7 @@ export const weftHttpRoutes: readonly Route[] = [
   jsonRoute("POST /weft/http/disable", disable),
 ];
 
-async function planOf(call: Call, modules: ApiModules) {
+async function planOf(call: Call, modules: RouteModules) {
   const body = await call.json();
   const about = "settings of the HTTP proxies";
   const { cluster } = decodeBody(httpClusterBody, body, about);
@@ -78,12 +80,12 @@ async function certificateNotes(control: ServiceRecords, hosts: readonly string[
   ];
 }
 
-async function preview(call: Call, modules: ApiModules) {
+async function preview(call: Call, modules: RouteModules) {
   const { notes, portHint, routes, settings } = await planOf(call, modules);
   return { notes: portHint === undefined ? notes : [...notes, portHint], routes, http2: settings.http2 ?? true };
 }
 
-async function enable(call: Call, modules: ApiModules) {
+async function enable(call: Call, modules: RouteModules) {
   const { swarm } = modules;
   const control = swarm.control();
   const plan = await planOf(call, modules);
@@ -114,7 +116,7 @@ async function enable(call: Call, modules: ApiModules) {
 /** Returns the number of proxies once all run. Settings that HAProxy refuses are undone: no proxy could start again. */
 async function confirm(
   service: Service,
-  { swarm, clock, before }: Pick<ApiModules, "swarm" | "clock"> & { readonly before: Service | undefined },
+  { swarm, clock, before }: Pick<RouteModules, "swarm" | "clock"> & { readonly before: Service | undefined },
   signal: AbortSignal,
 ): Promise<number> {
   const outcome = await awaitProxies(service, { swarm, clock, isEligible }, signal);
@@ -127,7 +129,7 @@ async function confirm(
   );
 }
 
-async function disable(call: Call, { swarm }: ApiModules) {
+async function disable(call: Call, { swarm }: RouteModules) {
   const given = decodeBody(httpClusterBody, await call.json(), "which HTTP proxies to end");
   const service = await findService(swarm, proxyServiceName(given.cluster));
   if (service === undefined || !isProxyService(service)) {
@@ -138,7 +140,7 @@ async function disable(call: Call, { swarm }: ApiModules) {
   return {};
 }
 
-async function status(call: Call, { swarm, networks, clock }: ApiModules) {
+async function status(call: Call, { swarm, networks, clock, serviceStatus }: RouteModules) {
   const awaited = call.query.text("wait");
   if (awaited !== "") await awaitRouteTasks({ swarm, clock }, awaited.split(","), call.gone);
   const control = swarm.control();
@@ -193,7 +195,7 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
   };
 }
 
-async function traffic(call: Call, modules: ApiModules) {
+async function traffic(call: Call, modules: RouteModules) {
   const { routes, missingNodes } = await readRouteTraffic(modules, call.gone);
   return {
     routes: routes.map(({ latency: { totalMs, samples }, ...counted }) => ({
@@ -204,24 +206,19 @@ async function traffic(call: Call, modules: ApiModules) {
   };
 }
 
-/** Adds warnings about the service's own routes that are not served. */
-export async function withRouteProblems<T extends readonly string[] | null>(
-  warnings: T,
-  service: Service,
-  modules: Pick<ApiModules, "swarm" | "networks">,
-): Promise<T | readonly string[]> {
-  if (!isRouted(service)) return warnings;
+/** Warns of the service's own routes that are not served. */
+export async function routeWarnings(service: Service, modules: RouteModules): Promise<readonly string[]> {
+  if (!isRouted(service)) return [];
   const proxies = (await modules.swarm.control().services()).filter(isProxyService).map(proxySettingsOf);
-  if (proxies.length === 0) return warnings;
+  if (proxies.length === 0) return [];
   const read = readService(
     service,
     routingFacts(await readRoutingObjects(modules.swarm.control(), modules.networks)),
     proxies,
   );
-  if (read === undefined) return warnings;
+  if (read === undefined) return [];
   const problems = [...read.faults, ...refusedRoutes(service, read.service, await routeRefusal(modules))];
-  if (problems.length === 0) return warnings;
-  return [...(warnings ?? []), ...problems.map(({ route, reason }) => `HTTP route ${route} is not served: ${reason}`)];
+  return problems.map(({ route, reason }) => `HTTP route ${route} is not served: ${reason}`);
 }
 
 function isUp({ status }: Node): boolean {

@@ -1,6 +1,5 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { missingNode } from "../../policy/flow-log/api/contract.ts";
+import { type JsonOf, missingNode, namedObject, type Operations } from "../../../lib/api/schema.ts";
 
 const name = z.string().describe("Printable ASCII. Other bytes are written as `\\DDD`, in decimal.");
 

@@ -1,17 +1,20 @@
-import { type FollowReport, followLookups, readFailedLookups } from "../mod.ts";
 import { drained } from "../../../lib/api/backpressure.ts";
-import type { Call, Reply } from "../../../lib/api/call.ts";
+import type { Call, Reply, RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../lib/api/errors.ts";
-import type { ApiModules, Route } from "../../../server/api/modules.ts";
-import { jsonLine, jsonRoute, streamRoute } from "../../../lib/api/contract-routes.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
+import { type FollowReport, followLookups, readFailedLookups } from "../mod.ts";
+import type { lookupOperations } from "./contract.ts";
+
+const { jsonLine, jsonRoute, streamRoute } = contractRoutes<typeof lookupOperations, RouteModules>();
 
 /** Weft's own API for `weft lookups`. */
-export const weftLookupsRoutes: readonly Route[] = [
+export const lookupsRoutes: readonly RouteFor<RouteModules>[] = [
   jsonRoute("GET /weft/lookups", listFailures),
   streamRoute("GET /weft/lookups/live", { handle: followQueries }),
 ];
 
-async function listFailures({ query, gone }: Call, modules: ApiModules) {
+async function listFailures({ query, gone }: Call, modules: RouteModules) {
   const term = query.text("service");
   const serviceId = term === "" ? "" : (await modules.swarm.control().findService(term)).id;
 
@@ -19,7 +22,7 @@ async function listFailures({ query, gone }: Call, modules: ApiModules) {
   return { failures, missingNodes };
 }
 
-async function followQueries({ query, gone }: Call, modules: ApiModules): Promise<Reply> {
+async function followQueries({ query, gone }: Call, modules: RouteModules): Promise<Reply> {
   const term = query.text("service");
   if (term === "") throw invalid("the parameter service is missing");
   const { id: serviceId } = await modules.swarm.control().findService(term);

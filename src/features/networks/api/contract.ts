@@ -1,13 +1,7 @@
 import * as z from "zod";
-import {
-  networkProgress,
-  networkSummary,
-  networkUpdateReport,
-  networkView,
-  remoteContainer,
-} from "../reports/mod.ts";
 import type { Operations } from "../../../lib/api/schema.ts";
-import { networkUpdateBody } from "../../../server/api/contract/bodies.ts";
+import { networkProgress, networkSummary, networkUpdateReport, networkView, remoteContainer } from "../reports/mod.ts";
+import { networkUpdateBody } from "./bodies.ts";
 
 export type {
   NetworkAddress,

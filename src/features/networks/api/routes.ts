@@ -1,13 +1,19 @@
-import { readProgress, updateNetwork } from "../mod.ts";
+import type { RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody } from "../../../lib/api/go-json.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
-import { networkUpdateBody } from "../../../server/api/contract/bodies.ts";
-import type { Route } from "../../../server/api/modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
+import { readProgress, updateNetwork } from "../mod.ts";
+import type { NetworkViews } from "../views.ts";
+import { networkUpdateBody } from "./bodies.ts";
+import type { networkOperations } from "./contract.ts";
+
+type Modules = RouteModules & { readonly networkViews: NetworkViews };
+const { jsonRoute } = contractRoutes<typeof networkOperations, Modules>();
 
 /** Weft's own API for `weft network` and the dashboard. */
-export const weftNetworksRoutes: readonly Route[] = [
+export const networksRoutes: readonly RouteFor<Modules>[] = [
   jsonRoute("GET /weft/networks", ({ gone }, { networkViews }) => networkViews.list(gone)),
   jsonRoute("GET /weft/network", ({ query, gone }, { networkViews }) =>
     networkViews.inspect(required(query.text("network")), gone),

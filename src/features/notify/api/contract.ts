@@ -1,6 +1,7 @@
 import * as z from "zod";
+import { nameBody } from "../../../lib/api/bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { addReceiverBody, nameBody, testReceiverBody } from "../../../server/api/contract/bodies.ts";
+import { addReceiverBody, testReceiverBody } from "./bodies.ts";
 
 const receiver = namedObject("NotificationReceiver", {
   name: z.string().describe("The receiver's name."),

@@ -1,11 +1,18 @@
+import { nameBody } from "../../../lib/api/bodies.ts";
+import type { RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { decodeBody } from "../../../lib/api/go-json.ts";
 import { Secret } from "../../../lib/base/secret.ts";
-import { addReceiverBody, nameBody, testReceiverBody } from "../../../server/api/contract/bodies.ts";
-import type { Route } from "../../../server/api/modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
+import type { Notifications } from "../notifications.ts";
+import { addReceiverBody, testReceiverBody } from "./bodies.ts";
+import type { notificationOperations } from "./contract.ts";
+
+type Modules = RouteModules & { readonly notifications: Notifications };
+const { jsonRoute } = contractRoutes<typeof notificationOperations, Modules>();
 
 /** Weft's own API for `weft notify`. */
-export const weftNotificationRoutes: readonly Route[] = [
+export const notificationRoutes: readonly RouteFor<Modules>[] = [
   jsonRoute("GET /weft/notifications", async (call, { notifications }) => ({
     receivers: await notifications.list(call.gone),
     warnings: [],

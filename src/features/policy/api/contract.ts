@@ -1,7 +1,7 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { networkLabelsBody, policyModeBody } from "../../../server/api/contract/bodies.ts";
-import { flow, missingNode } from "../flow-log/api/contract.ts";
+import { type JsonOf, missingNode, namedObject, type Operations } from "../../../lib/api/schema.ts";
+import { flow } from "../flow-log/api/contract.ts";
+import { networkLabelsBody, policyModeBody } from "./bodies.ts";
 
 const listedRules = namedObject("ListedRules", {
   side: z.enum(["clients", "from", "to"]).describe("Which of the labels `weft.allow.…` it is."),

@@ -1,17 +1,22 @@
 import { parseRule, type Target } from "../../../core/network/mod.ts";
-import type { Call } from "../../../lib/api/call.ts";
+import type { Call, RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody } from "../../../lib/api/go-json.ts";
-import { networkLabelsBody, policyModeBody } from "../../../server/api/contract/bodies.ts";
-import type { ApiModules, Route } from "../../../server/api/modules.ts";
-import { flowJson } from "../flow-log/flow-json.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
+import type { PolicyControl } from "../control.ts";
+import { flowJson } from "../flow-log/mod.ts";
+import { networkLabelsBody, policyModeBody } from "./bodies.ts";
+import type { policyOperations } from "./contract.ts";
+
+type Modules = RouteModules & { readonly policy: PolicyControl };
+const { jsonRoute } = contractRoutes<typeof policyOperations, Modules>();
 
 /** The time for which the list has refusals, unless the request says otherwise. */
 const recentMs = 3_600_000;
 
 /** Weft's own API for `weft policy`. Posting to `suggestion` applies it. */
-export const weftPolicyRoutes: readonly Route[] = [
+export const policyRoutes: readonly RouteFor<Modules>[] = [
   jsonRoute("GET /weft/policy", list),
   jsonRoute("POST /weft/policy/network", labelNetwork),
   jsonRoute("GET /weft/policy/status", status),
@@ -21,21 +26,21 @@ export const weftPolicyRoutes: readonly Route[] = [
   jsonRoute("POST /weft/policy/suggestion", applySuggestion),
 ];
 
-async function list({ query, gone }: Call, { policy, clock }: ApiModules) {
+async function list({ query, gone }: Call, { policy, clock }: Modules) {
   const sinceMs = query.timeMs("since") ?? clock.wall().getTime() - recentMs;
   const report = await policy.list({ name: query.text("name"), sinceMs }, gone);
   return { ...report, entries: report.entries.map((one) => ({ ...one, refusals: one.refusals.map(flowJson) })) };
 }
 
-async function labelNetwork(call: Call, { policy }: ApiModules) {
+async function labelNetwork(call: Call, { policy }: Modules) {
   return await policy.labelNetwork(decodeBody(networkLabelsBody, await call.json(), "policy request"), call.gone);
 }
 
-async function status({ gone }: Call, { policy }: ApiModules) {
+async function status({ gone }: Call, { policy }: Modules) {
   return { nodes: await policy.status(gone) };
 }
 
-async function check({ query }: Call, { policy }: ApiModules) {
+async function check({ query }: Call, { policy }: Modules) {
   return await policy.check({ from: query.text("from"), to: query.text("to"), target: targetOf(query.text("port")) });
 }
 
@@ -50,7 +55,7 @@ function targetOf(port: string): Target {
   throw invalid(`invalid port ${JSON.stringify(port)}: expected one such as 80, 53/udp or icmp`);
 }
 
-async function setMode(call: Call, { policy }: ApiModules) {
+async function setMode(call: Call, { policy }: Modules) {
   const { name, isNetwork, mode } = decodeBody(policyModeBody, await call.json(), "policy request");
   if (mode !== "audit" && mode !== "enforce")
     throw invalid(`invalid mode ${JSON.stringify(mode)}: expected audit or enforce`);
@@ -58,11 +63,11 @@ async function setMode(call: Call, { policy }: ApiModules) {
   return { ...report, skippedJobs: [] };
 }
 
-function suggest({ query, gone }: Call, { policy }: ApiModules) {
+function suggest({ query, gone }: Call, { policy }: Modules) {
   return policy.suggest(query.text("name"), query.timeMs("since") ?? 0, gone);
 }
 
-async function applySuggestion(call: Call, modules: ApiModules) {
+async function applySuggestion(call: Call, modules: Modules) {
   const suggestion = await suggest(call, modules);
   return { ...suggestion, applied: { ...(await modules.policy.apply(suggestion, call.gone)), skippedJobs: [] } };
 }

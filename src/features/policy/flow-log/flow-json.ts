@@ -1,5 +1,5 @@
 import { displayName } from "../../../core/network/mod.ts";
-import type { Flow, FlowPeer } from "./mod.ts";
+import type { Flow, FlowPeer } from "./model.ts";
 
 /** A flow with the names that rules use. */
 export function flowJson(flow: Flow): Flow {

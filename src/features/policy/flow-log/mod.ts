@@ -3,14 +3,6 @@
  * `network/flows`, and a manager adds up all nodes when somebody asks. This module decides nothing about packets.
  */
 
-export { HostFlows } from "./host-flows.ts";
-export {
-  type AuditReport,
-  type Flow,
-  type FlowFilter,
-  type FlowPeer,
-  type FlowsReport,
-  maxNameLength,
-} from "./model.ts";
-export { flowHandlers } from "./node-flows.ts";
-export { type Flows, SwarmFlows } from "./swarm-flows.ts";
+export { flowJson } from "./flow-json.ts";
+export { type AuditReport, type Flow, type FlowPeer, type FlowsReport, maxNameLength } from "./model.ts";
+export type { Flows } from "./swarm-flows.ts";

@@ -1,17 +1,20 @@
 import type { Writable } from "node:stream";
-import { proxySetOf } from "../../http-routing/mod.ts";
 import { deliver } from "../../../lib/api/backpressure.ts";
-import type { Call, Reply } from "../../../lib/api/call.ts";
+import type { Call, Reply, RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
+import { unlessMissing } from "../../../lib/api/errors.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { isConnectionError, parseLoggedRequest, proxySlot } from "../../../lib/base/request-log.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import { stackLabel } from "../../../swarm/shared/mod.ts";
-import type { ApiModules, Route } from "../../../server/api/modules.ts";
-import { jsonLine, streamRoute } from "../../../lib/api/contract-routes.ts";
-import { unlessMissing } from "../../../server/api/routes/remote-tasks/locate.ts";
+import { proxySetOf } from "../../http-routing/mod.ts";
+import type { deployOperations } from "./contract.ts";
 
-export const weftLogsRoutes: readonly Route[] = [streamRoute("GET /weft/logs", { handle: stackLogs })];
+const { jsonLine, streamRoute } = contractRoutes<typeof deployOperations, RouteModules>();
+
+export const logsRoutes: readonly RouteFor<RouteModules>[] = [streamRoute("GET /weft/logs", { handle: stackLogs })];
 
 function nameOf({ spec }: Service): string {
   return spec?.annotations?.name ?? "";
@@ -32,7 +35,7 @@ function chooseServices(
 }
 
 /** One request for all services, because over ssh each request is a login. */
-async function stackLogs({ query, gone }: Call, { swarm }: ApiModules): Promise<Reply> {
+async function stackLogs({ query, gone }: Call, { swarm }: RouteModules): Promise<Reply> {
   const control = swarm.control();
   const stack = query.text("stack");
   const services = await control.services();

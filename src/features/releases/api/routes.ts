@@ -1,27 +1,19 @@
 import { pipeline } from "node:stream/promises";
 import { parseRegistryAuth } from "../../../core/engine/mod.ts";
-import { probeStackPages, readServiceRequests } from "../../http-routing/mod.ts";
-import { forecastRelease } from "../mod.ts";
-import type { Call, Reply } from "../../../lib/api/call.ts";
-import { decodeBody } from "../../../lib/api/go-json.ts";
-import { checkListSizes } from "../../../lib/api/list-sizes.ts";
+import type { Call, Reply, RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { EngineError, hasCode, messageOf } from "../../../lib/base/errors.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
-import { Pacer } from "../../../lib/base/pacer.ts";
 import { reachablePorts } from "../../../lib/base/socket-table.ts";
 import { countedSeconds } from "../../../lib/release-rules/mod.ts";
 import { DoctorCalls } from "../../../lib/wire/gen/node_doctor_pb.ts";
 import { VolumeCalls } from "../../../lib/wire/gen/node_volumes_pb.ts";
-import { blueGreenNotes } from "../../../swarm/manager/mod.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import { canTakeOverPorts, runsWeft } from "../../../swarm/shared/mod.ts";
-import { deployPlanBody } from "../../../server/api/contract/bodies.ts";
-import type { ApiModules, Route } from "../../../server/api/modules.ts";
-import { parseNetwork } from "../../../server/api/parse/network.ts";
-import { parseServiceSpec } from "../../../server/api/parse/service.ts";
-import { serviceSpecJson } from "../../../server/api/shapes/service.ts";
-import { jsonRoute, streamRoute } from "../../../lib/api/contract-routes.ts";
-import { planNetworkProblems } from "../../../server/api/routes/network-warnings.ts";
-import { specPortWarnings } from "../../../server/api/routes/port-addresses.ts";
+import { probeStackPages, readServiceRequests } from "../../http-routing/mod.ts";
+import type { deployOperations } from "./contract.ts";
+
+const { jsonRoute, streamRoute } = contractRoutes<typeof deployOperations, RouteModules>();
 
 const measureMs = 20_000;
 const describeMs = 5000;
@@ -29,8 +21,7 @@ const describeMs = 5000;
 const pullMs = 50_000;
 
 /** The routes that `weft deploy` needs besides Docker's API. */
-export const weftDeployRoutes: readonly Route[] = [
-  jsonRoute("POST /weft/deploy/check", checkPlan),
+export const deployRoutes: readonly RouteFor<RouteModules>[] = [
   jsonRoute("GET /weft/deploy/image", lookUpImage),
   jsonRoute("POST /weft/deploy/pull", pullOnNode),
   jsonRoute("GET /weft/deploy/adoption", listAdoptingNodes),
@@ -45,44 +36,7 @@ export const weftDeployRoutes: readonly Route[] = [
   streamRoute("POST /weft/deploy/content", { handle: compareContent }),
 ];
 
-const specsPerTurn = 32;
-
-async function checkPlan(call: Call, { swarm, networks }: ApiModules) {
-  const plan = decodeBody(deployPlanBody, await call.json(), "plan");
-  const control = swarm.control();
-  const deployed = new Map((await control.services()).map((one) => [one.spec?.annotations?.name, one]));
-  const services = await new Pacer(specsPerTurn).map(plan.services, (body) => {
-    const spec = parseServiceSpec(body);
-    const stored = deployed.get(spec.annotations?.name)?.spec;
-    checkListSizes(body, () => stored && serviceSpecJson(stored));
-    return spec;
-  });
-  const created = plan.networks.flatMap(({ spec }) =>
-    spec === undefined ? [] : parseNetwork(checkListSizes(spec), call.version),
-  );
-  const refusals = await control.checkPlan({ ...plan, services });
-  const tasks = Map.groupBy(await control.tasks(), ({ serviceId }) => serviceId);
-  const nodes = await swarm.nodes();
-  const updateNotes = [];
-  for (const after of services) {
-    const service = after.annotations?.name ?? "";
-    const { id = "" } = deployed.get(service) ?? {};
-    const predictions = forecastRelease(after, tasks.get(id) ?? []).map(({ text }) => ({ text, isWarning: false }));
-    updateNotes.push(...[...predictions, ...blueGreenNotes(after, nodes)].map((one) => ({ service, ...one })));
-  }
-  const changed = services.map((spec) => ({ spec, isNew: !deployed.has(spec.annotations?.name) }));
-  const portWarnings = services.flatMap((spec) =>
-    specPortWarnings(spec, { nodes, networks }).map((text) => ({ service: spec.annotations?.name ?? "", text })),
-  );
-  return {
-    refusals: [...refusals].map(([service, reason]) => ({ service, reason })),
-    updateNotes,
-    networkProblems: await planNetworkProblems({ created, services: changed }, networks),
-    portWarnings,
-  };
-}
-
-async function lookUpImage({ query, gone }: Call, { swarm, images }: ApiModules) {
+async function lookUpImage({ query, gone }: Call, { swarm, images }: RouteModules) {
   const name = query.text("name");
   const auth = parseRegistryAuth((await swarm.control().registryAuthFor(name))?.reveal());
   const found = await images.distribution(name, auth, gone);
@@ -94,7 +48,7 @@ async function lookUpImage({ query, gone }: Call, { swarm, images }: ApiModules)
   return { digest: found.digest, volumes: content.volumes, variables: content.env, platforms };
 }
 
-async function pullOnNode({ query, gone }: Call, { swarm }: ApiModules) {
+async function pullOnNode({ query, gone }: Call, { swarm }: RouteModules) {
   const control = swarm.control();
   const image = query.text("image");
   const { id, nodeId, spec } = await control.findTask(query.text("task"));
@@ -114,16 +68,16 @@ async function pullOnNode({ query, gone }: Call, { swarm }: ApiModules) {
   }
 }
 
-async function listCapabilities(_call: Call, { swarm }: ApiModules) {
+async function listCapabilities(_call: Call, { swarm }: RouteModules) {
   const canTakeOver = canTakeOverPorts(await swarm.nodes());
   return { capabilities: canTakeOver ? ["one-off", "port-takeover"] : ["one-off"] };
 }
 
-async function listAdoptingNodes(_call: Call, { swarm }: ApiModules) {
+async function listAdoptingNodes(_call: Call, { swarm }: RouteModules) {
   return { nodeIds: (await swarm.nodes()).filter(runsWeft).map(({ id }) => id) };
 }
 
-function listRequests({ query, gone }: Call, modules: ApiModules) {
+function listRequests({ query, gone }: Call, modules: RouteModules) {
   const seconds = Number(query.text("seconds"));
   if (!Number.isInteger(seconds) || seconds < 1 || seconds > countedSeconds) {
     throw new EngineError("invalid", `seconds must be a whole number from 1 to ${countedSeconds}`);
@@ -131,7 +85,7 @@ function listRequests({ query, gone }: Call, modules: ApiModules) {
   return readServiceRequests(modules, { service: query.text("service"), seconds }, gone);
 }
 
-async function listPorts({ query, gone }: Call, { swarm }: ApiModules) {
+async function listPorts({ query, gone }: Call, { swarm }: RouteModules) {
   const { nodeId, status } = await swarm.control().findTask(query.text("task"));
   if (status?.runtimeStatus.case !== "container") return { ports: [] };
   const term = status.runtimeStatus.value.containerId;
@@ -140,20 +94,20 @@ async function listPorts({ query, gone }: Call, { swarm }: ApiModules) {
   return { ports: reachablePorts(listeners) };
 }
 
-async function measureVolume({ query, gone }: Call, { swarm }: ApiModules) {
+async function measureVolume({ query, gone }: Call, { swarm }: RouteModules) {
   const client = swarm.nodeClient(VolumeCalls, (await swarm.findNode(query.text("node"))).id);
   const { bytes } = await client.measureVolume({ name: query.text("name") }, gone, { timeoutMs: measureMs });
   return { sizeBytes: bytes };
 }
 
-async function checkHostPath({ query, gone }: Call, { swarm }: ApiModules) {
+async function checkHostPath({ query, gone }: Call, { swarm }: RouteModules) {
   const client = swarm.nodeClient(VolumeCalls, (await swarm.findNode(query.text("node"))).id);
   const { paths } = await client.findEmptyPaths({ paths: [query.text("path")] }, gone);
   return { isEmpty: paths.length > 0 };
 }
 
 /** Both directions list all files of a folder, so they are passed on without being parsed. */
-async function compareContent({ query, body, gone }: Call, { swarm }: ApiModules): Promise<Reply> {
+async function compareContent({ query, body, gone }: Call, { swarm }: RouteModules): Promise<Reply> {
   const client = swarm.nodeClient(VolumeCalls, (await swarm.findNode(query.text("node"))).id);
   async function* requests() {
     yield { name: query.text("name") };

@@ -1,6 +1,5 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { missingNode } from "../../policy/flow-log/api/contract.ts";
+import { type JsonOf, missingNode, namedObject, type Operations } from "../../../lib/api/schema.ts";
 
 const waits = {
   waiting: z.number().describe("Connections whose request arrived over a second ago, and has no response yet."),

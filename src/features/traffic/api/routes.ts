@@ -1,27 +1,26 @@
-import {
-  groupings,
-  type Call as MeasuredCall,
-  maxDurationMs,
-  measureCalls,
-  minDurationMs,
-} from "../mod.ts";
 import { deliver } from "../../../lib/api/backpressure.ts";
-import type { Call, Reply } from "../../../lib/api/call.ts";
+import type { Call, Reply, RouteFor } from "../../../lib/api/call.ts";
+import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import { EngineError, hasCode } from "../../../lib/base/errors.ts";
+import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import type { NodeTraffic } from "../../../swarm/shared/mod.ts";
-import type { ApiModules, Route } from "../../../server/api/modules.ts";
-import { jsonLine, jsonRoute, streamRoute } from "../../../lib/api/contract-routes.ts";
+import type { HostTraffic } from "../host-traffic.ts";
+import { groupings, type Call as MeasuredCall, maxDurationMs, measureCalls, minDurationMs } from "../mod.ts";
+import type { trafficOperations } from "./contract.ts";
+
+type Modules = RouteModules & { readonly traffic: HostTraffic };
+const { jsonLine, jsonRoute, streamRoute } = contractRoutes<typeof trafficOperations, Modules>();
 
 /** Weft's own API for `weft traffic`, and for `weft dashboard`: a line for each node every two seconds. */
-export const weftTrafficRoutes: readonly Route[] = [
+export const trafficRoutes: readonly RouteFor<Modules>[] = [
   streamRoute("GET /weft/traffic", { handle: rates }),
   jsonRoute("GET /weft/traffic/calls", calls),
 ];
 
 const defaultDurationMs = 5000;
 
-async function calls({ query, gone }: Call, modules: ApiModules) {
+async function calls({ query, gone }: Call, modules: Modules) {
   const durationMs = query.integer("durationMs") ?? defaultDurationMs;
   if (durationMs < minDurationMs || durationMs > maxDurationMs) {
     throw invalid(`durationMs is ${durationMs}, expected ${minDurationMs} to ${maxDurationMs}`);
@@ -38,7 +37,7 @@ async function calls({ query, gone }: Call, modules: ApiModules) {
 }
 
 /** The name of the service or container that a name or id stands for. */
-async function resolveName(term: string, { swarm, containers }: ApiModules): Promise<string> {
+async function resolveName(term: string, { swarm, containers }: Modules): Promise<string> {
   if (term === "") return "";
   try {
     if (swarm.info().controlAvailable) return (await swarm.control().findService(term)).spec?.annotations?.name ?? term;
@@ -78,7 +77,7 @@ function callJson({ from, to, port, counts }: MeasuredCall) {
   };
 }
 
-function rates(call: Call, modules: ApiModules): Reply {
+function rates(call: Call, modules: Modules): Reply {
   const isManager = modules.swarm.info().controlAvailable;
   const reported = isManager ? modules.swarm.control().traffic(call.gone) : localTraffic(modules, call.gone);
   return {
@@ -95,6 +94,6 @@ function rates(call: Call, modules: ApiModules): Reply {
 }
 
 /** The traffic of this node alone, for nodes that cannot ask the others. */
-async function* localTraffic({ traffic, swarm }: ApiModules, signal: AbortSignal): AsyncGenerator<NodeTraffic> {
+async function* localTraffic({ traffic, swarm }: Modules, signal: AbortSignal): AsyncGenerator<NodeTraffic> {
   for await (const rows of traffic.rates(signal)) yield { nodeId: swarm.info().nodeId, rows };
 }

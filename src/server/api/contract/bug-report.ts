@@ -1,7 +1,7 @@
 import * as z from "zod";
-import { doctorReport } from "../../../features/doctor/reports/mod.ts";
 import { namedObject, type Operations } from "../../../lib/api/schema.ts";
 import { encryptionResponse } from "./encryption.ts";
+import { doctorReport } from "./features.ts";
 import { firewallReport } from "./firewall.ts";
 
 const bugReport = namedObject("BugReport", {

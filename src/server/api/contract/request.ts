@@ -1,3 +1,4 @@
+import { type ResponseIn, splitRoute } from "../../../lib/api/contract-routes.ts";
 import type { JsonOf } from "../../../lib/api/schema.ts";
 import type { operations } from "./operations.ts";
 
@@ -9,9 +10,7 @@ type Contract = typeof operations;
 /** A method and a path, such as `GET /weft/doctor`. */
 export type RouteName = keyof Contract;
 
-export type ResponseOf<Name extends RouteName> = Contract[Name] extends { response: infer Schema }
-  ? JsonOf<Schema>
-  : never;
+export type ResponseOf<Name extends RouteName> = ResponseIn<Contract[Name]>;
 
 interface PathInput {
   /** The value for `{id}` in the path. */
@@ -25,10 +24,6 @@ export type InputOf<Name extends RouteName> = (Name extends `${string}{id}${stri
   : { readonly id?: never }) &
   (Contract[Name] extends { query: infer Schema } ? { readonly query: JsonOf<Schema> } : { readonly query?: never }) &
   (Contract[Name] extends { body: infer Schema } ? { readonly body: JsonOf<Schema> } : { readonly body?: never });
-
-export function splitRoute(name: string): { readonly method: "GET" | "POST"; readonly path: string } {
-  return { method: name.startsWith("GET ") ? "GET" : "POST", path: name.slice(name.indexOf("/")) };
-}
 
 /** The path and query string of a request. */
 export function pathOf<Name extends RouteName>(name: Name, input: InputOf<Name>): string {

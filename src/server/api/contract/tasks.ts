@@ -1,6 +1,5 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { missingNode } from "../../../features/policy/flow-log/api/contract.ts";
+import { type JsonOf, missingNode, namedObject, type Operations } from "../../../lib/api/schema.ts";
 
 const taskUsage = namedObject("TaskUsage", {
   health: z.enum(["", "healthy", "starting", "unhealthy"]).describe("Empty without a health check."),

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { type JsonOf, namedObject, type Operations } from "../../../lib/api/schema.ts";
-import { acceptDataBody, drainBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "./bodies.ts";
-import { backupStatus } from "../../../features/backups/swarm/api/contract.ts";
+import { acceptDataBody, drainBody, moveVolumeBody, useVolumeBody, volumeBody } from "./bodies.ts";
+import { backupStatus } from "./features.ts";
 
 const volumeMove = namedObject("VolumeMove", {
   volumes: z.array(z.string()).describe("The volumes that move together."),
@@ -79,14 +79,6 @@ export const volumeOperations = {
     summary: "Choose which node's copy of a volume to use",
     body: useVolumeBody,
     response: z.array(volumeStatus),
-  },
-  "POST /weft/volumes/switch-back": {
-    summary: "Replace a volume by a superseded copy, and set the current one aside",
-    body: switchBackBody,
-    response: z.object({
-      names: z.array(z.string()).describe("The volumes that were replaced."),
-      outdatedJobs: z.array(z.string()).describe("The jobs that the next deployment repeats."),
-    }),
   },
   "POST /weft/volumes/move": {
     summary: "Move a volume and its services to another node",

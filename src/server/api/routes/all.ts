@@ -1,3 +1,4 @@
+import type { Feature } from "../../../swarm/feature/mod.ts";
 import type { Route } from "../modules.ts";
 import { buildRoutes } from "./build.ts";
 import { buildkitRoutes } from "./buildkit.ts";
@@ -32,38 +33,22 @@ import { diskUsageRoutes } from "./system-df.ts";
 import { taskRoutes } from "./tasks.ts";
 import { unsupportedRoutes } from "./unsupported.ts";
 import { volumeRoutes } from "./volumes.ts";
-import { weftAddressRoutes } from "../../../features/edge/api/addresses-routes.ts";
-import { weftBackupRoutes } from "../../../features/backups/host/api/routes.ts";
 import { weftBugReportRoutes } from "./weft-bug-report.ts";
-import { weftCaptureRoutes } from "../../../features/capture/api/routes.ts";
 import { weftConnectionRoutes } from "./weft-connections.ts";
 import { weftDataRoutes } from "./weft-data.ts";
-import { weftDeployRoutes } from "../../../features/releases/api/routes.ts";
-import { weftDoctorRoutes } from "../../../features/doctor/api/routes.ts";
+import { weftDeployCheckRoutes } from "./weft-deploy-check.ts";
 import { weftDrainRoutes } from "./weft-drain.ts";
 import { weftEncryptionRoutes } from "./weft-encryption.ts";
 import { weftFirewallRoutes } from "./weft-firewall.ts";
-import { weftFlowsRoutes } from "../../../features/policy/flow-log/api/routes.ts";
-import { weftForwardRoutes } from "../../../features/edge/api/forward-routes.ts";
-import { weftHttpRoutes } from "../../../features/http-routing/api/routes.ts";
-import { weftLogsRoutes } from "../../../features/releases/api/logs-routes.ts";
-import { weftLookupsRoutes } from "../../../features/lookups/api/routes.ts";
-import { weftNetworksRoutes } from "../../../features/networks/api/routes.ts";
-import { weftNotificationRoutes } from "../../../features/notify/api/routes.ts";
-import { weftPeerRoutes } from "../../../features/edge/api/peers-routes.ts";
-import { weftPolicyRoutes } from "../../../features/policy/api/routes.ts";
 import { weftReadmitRoutes } from "./weft-readmit.ts";
 import { weftRebalanceRoutes } from "./weft-rebalance.ts";
 import { weftRegistryRoutes } from "./weft-registries.ts";
-import { weftSwarmBackupRoutes } from "../../../features/backups/swarm/api/routes.ts";
 import { weftTaskRoutes } from "./weft-tasks.ts";
-import { weftThroughputRoutes } from "../../../features/throughput/api/routes.ts";
-import { weftTrafficRoutes } from "../../../features/traffic/api/routes.ts";
 import { weftUnderlayRoutes } from "./weft-underlay.ts";
 import { weftVolumeRoutes } from "./weft-volumes.ts";
 
-/** All endpoints. A new one needs a file beside this one and a line here. If paths overlap, the first line wins. */
-export const allRoutes: readonly Route[] = [
+/** A new endpoint needs a file beside this one and a line here. If paths overlap, the first line wins. */
+const ownRoutes: readonly Route[] = [
   ...systemRoutes,
   ...diskUsageRoutes,
   ...eventRoutes,
@@ -94,34 +79,23 @@ export const allRoutes: readonly Route[] = [
   ...serviceLogsRoutes,
   ...taskRoutes,
   ...secretRoutes,
-  ...weftBackupRoutes,
-  ...weftSwarmBackupRoutes,
-  ...weftDoctorRoutes,
   ...weftBugReportRoutes,
   ...weftEncryptionRoutes,
   ...weftFirewallRoutes,
-  ...weftForwardRoutes,
-  ...weftPeerRoutes,
-  ...weftAddressRoutes,
-  ...weftHttpRoutes,
   ...weftRebalanceRoutes,
   ...weftTaskRoutes,
-  ...weftCaptureRoutes,
   ...weftVolumeRoutes,
   ...weftDrainRoutes,
   ...weftReadmitRoutes,
   ...weftConnectionRoutes,
   ...weftDataRoutes,
-  ...weftDeployRoutes,
-  ...weftLogsRoutes,
+  ...weftDeployCheckRoutes,
   ...weftRegistryRoutes,
-  ...weftNotificationRoutes,
   ...weftUnderlayRoutes,
-  ...weftThroughputRoutes,
-  ...weftTrafficRoutes,
-  ...weftFlowsRoutes,
-  ...weftLookupsRoutes,
-  ...weftNetworksRoutes,
-  ...weftPolicyRoutes,
   ...unsupportedRoutes,
-].map((route) => withRemoteTasks(withDiskReserve(route)));
+];
+
+export function allRoutes(features: readonly Feature[]): readonly Route[] {
+  const routes = [...ownRoutes, ...features.flatMap((feature) => feature.routes ?? [])];
+  return routes.map((route) => withRemoteTasks(withDiskReserve(route)));
+}

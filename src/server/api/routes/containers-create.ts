@@ -5,14 +5,14 @@ import {
   parseContainerName,
   refusePrivateDataRoot,
 } from "../../../core/engine/mod.ts";
-import { containerWorkload, openingAttributes, type Participant } from "../../../core/network/mod.ts";
+import type { Participant } from "../../../core/network/mod.ts";
 import { type Call, json, type Reply } from "../../../lib/api/call.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
 import { isOnlyForServices, labelWarnings } from "../../../lib/base/labels/mistakes.ts";
 import { publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
+import type { AfterCreation } from "../../../swarm/feature/mod.ts";
 import type { ApiModules, Route } from "../modules.ts";
 import { parseContainer } from "../parse/container.ts";
-import { publishForContainer } from "./container-event.ts";
 import { containerFirewallWarnings } from "./firewall-warnings.ts";
 import { checkContainerLabelNames } from "./label-names.ts";
 import { networkFinder } from "./network-finder.ts";
@@ -42,21 +42,17 @@ async function create(call: Call, modules: ApiModules): Promise<Reply> {
   await checkContainerLabelNames(spec, image, modules);
   const complete = await withDefaultPublishAddress(await withOneNameEach(spec, modules), modules);
   const networks = await policyNetworksOf(complete, modules);
-  const former = await modules.composeServices.admit({ labels: spec.labels, networks });
-  const made = await modules.containers.create(complete, name, call.signal);
-  await modules.composeServices.remember(spec.labels);
-  const foreign = platform === "" ? foreignWarning(image, modules) : [];
-  const policy = await modules.policy.reviewContainer({
-    after: { ...containerWorkload(made.id, name ?? made.id.slice(0, 12), spec.labels), networks },
-    former,
-  });
-  if (policy.opened.length > 0) {
-    publishForContainer(modules, modules.containers.find(made.id), "update", openingAttributes(policy.opened));
+  const admitted: (AfterCreation | undefined)[] = [];
+  for (const feature of modules.features) {
+    admitted.push(await feature.admitContainer?.({ name, labels: spec.labels, networks }, modules));
   }
+  const made = await modules.containers.create(complete, name, call.signal);
+  const ofFeatures = await Promise.all(admitted.map((afterCreation) => afterCreation?.(made.id) ?? []));
+  const foreign = platform === "" ? foreignWarning(image, modules) : [];
   const ofNetworks = await containerNetworkWarnings(complete, modules.networks);
   const ofLabels = containerLabelWarnings(spec);
   const ofFirewall = await containerFirewallWarnings(spec, modules, call.signal);
-  const Warnings = [warnings, foreign, made.warnings, ofNetworks, ofLabels, policy.warnings, ofFirewall].flat();
+  const Warnings = [warnings, foreign, made.warnings, ofNetworks, ofLabels, ...ofFeatures, ofFirewall].flat();
   return json({ Id: made.id, Warnings }, 201);
 }
 

@@ -1,6 +1,5 @@
 // The API's part of images without a registry: the manager that gets a request decides what the image's name means.
 import { create } from "@bufbuild/protobuf";
-import { releaseImageKind } from "../../../features/releases/mod.ts";
 import { EngineError, hasCode } from "../../../lib/base/errors.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
@@ -76,13 +75,8 @@ export async function serviceImages({ swarm }: Pick<ApiModules, "swarm">): Promi
   }
 }
 
-/** The ids of the images that services or releases need. It is empty on an active worker. */
-export async function neededImages(modules: Pick<ApiModules, "swarm">): Promise<ReadonlySet<string>> {
-  const { swarm } = modules;
-  const { state, controlAvailable } = swarm.info();
-  // A manager that is locked or still starts has no control either, and may have the only copy.
-  const isWorker = state === "active" && !controlAvailable;
-  const released = isWorker ? [] : swarm.resources.list(releaseImageKind);
-  const ids = released.flatMap(({ name, value }) => (value.expiry === undefined ? name : []));
+/** The ids of the images that services or features need. */
+export async function neededImages(modules: ApiModules): Promise<ReadonlySet<string>> {
+  const ids = modules.features.flatMap((feature) => feature.keptImages?.(modules) ?? []);
   return new Set([...ids, ...(await serviceImages(modules)).keys()]);
 }

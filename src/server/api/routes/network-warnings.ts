@@ -12,10 +12,10 @@ import {
   type Networks,
   whyPortsAreIgnored,
 } from "../../../core/network/mod.ts";
-import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { Pacer } from "../../../lib/base/pacer.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
+import type { ServiceChange } from "../../../swarm/feature/mod.ts";
 import { networksOfService } from "../../../swarm/shared/mod.ts";
 import { containerDefaultAddressWarnings } from "./port-addresses.ts";
 

@@ -1,12 +1,12 @@
 import * as z from "zod";
 import type { ContainerRecord } from "../../../core/engine/mod.ts";
 import { checkWeftNames, hasMulticast, type Network, predefinedNames } from "../../../core/network/mod.ts";
-import { unsupportedNodesWarning } from "../../../features/edge/mod.ts";
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody, flag, text } from "../../../lib/api/go-json.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
 import { EngineError, hasCode } from "../../../lib/base/errors.ts";
+import { unsupportedNodesWarning } from "../../../swarm/shared/mod.ts";
 import { Filters } from "../filters.ts";
 import { ShapedList } from "../json-response.ts";
 import type { ApiModules, Route } from "../modules.ts";

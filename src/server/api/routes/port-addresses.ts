@@ -2,10 +2,10 @@
 
 import type { ContainerSpec } from "../../../core/engine/mod.ts";
 import { bridgeOptionKeys, gatewayBridgeName, type Network, type Networks } from "../../../core/network/mod.ts";
-import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { formatHostRanges, publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
 import type { Node } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
+import type { ServiceChange } from "../../../swarm/feature/mod.ts";
 import { isHostPort, limitedPortWarnings, limitOf } from "../../../swarm/shared/mod.ts";
 import type { ApiModules } from "../modules.ts";
 import { networkFinder } from "./network-finder.ts";

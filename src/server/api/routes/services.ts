@@ -2,8 +2,6 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
-import { edgeLabelWarnings } from "../../../features/edge/mod.ts";
-import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
@@ -12,6 +10,7 @@ import { labelWarnings } from "../../../lib/base/labels/mistakes.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import type { ServiceChange } from "../../../swarm/feature/mod.ts";
 import { blueGreenWarnings, pausedUpdateWarnings, scheduleWarnings } from "../../../swarm/manager/mod.ts";
 import {
   asWritten,
@@ -30,14 +29,11 @@ import { serviceWithLocalIds } from "../shapes/local-network-ids.ts";
 import { modeName, serviceJson, serviceSpecJson } from "../shapes/service.ts";
 import { withDefaults } from "../shapes/service-defaults.ts";
 import { parseBoolParameter } from "./bool-parameter.ts";
-import { serviceFirewallWarnings } from "./firewall-warnings.ts";
 import { pinLocalImage } from "./local-image.ts";
 import { checkVolumesExist } from "./missing-data.ts";
 import { serviceNetworkWarnings } from "./network-warnings.ts";
 import { portAddressWarnings } from "./port-addresses.ts";
-import { protectionWarnings, rollbackWarnings } from "../../../features/http-routing/api/route-protection.ts";
 import { pinImage } from "./service-image.ts";
-import { withRouteProblems } from "../../../features/http-routing/api/routes.ts";
 
 export const serviceRoutes: readonly Route[] = [
   { method: "GET", path: "/services", handle: list },
@@ -120,27 +116,11 @@ async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const pinned = await pinLocalImage(accepted, { before: service, images: modules.images });
   const { spec, warnings } = await pinImage(withAuth(pinned, call), call, modules);
   const updated = await control.updateService(service.id, version, spec, options);
-  const late = await awaitPolicy({ before: service, after: updated }, modules, call.gone);
-  return json({
-    Warnings: await withProblems(
-      late.length === 0 ? warnings : [...(warnings ?? []), ...late],
-      { before: service, after: updated },
-      { modules, signal: call.gone },
-    ),
-  });
+  const change = { before: service, after: updated };
+  return json({ Warnings: await withProblems(warnings, change, { modules, signal: call.gone }) });
 }
 
-/** If an update changes verdicts, waits until it is in force. Returns a warning for each node where it is not. */
-async function awaitPolicy(
-  change: ServiceChange,
-  { policy }: ApiModules,
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  const behind = (await policy.statusAfter(change, signal)).filter(({ state }) => state === "behind");
-  return behind.map(({ node, reason }) => `node ${node} does not enforce the new rules yet: ${reason}`);
-}
-
-/** Adds warnings about protection that the service has lost, and about labels, ports and options that have no effect. */
+/** Adds the warnings of features, and those about labels, ports and options that have no effect. */
 async function withProblems(
   warnings: readonly string[] | null,
   change: ServiceChange,
@@ -150,29 +130,24 @@ async function withProblems(
   const labels = service.spec?.annotations?.labels ?? {};
   const runtime = service.spec?.task?.runtime;
   const ofContainers = runtime?.case === "container" ? runtime.value.labels : {};
+  const ofFeatures = await Promise.all(
+    modules.features.map((feature) => feature.serviceWarnings?.(change, modules, signal) ?? []),
+  );
   const problems = [
-    ...(await modules.policy.serviceWarnings(change)),
-    ...(await protectionWarnings(change, modules)),
-    ...rollbackWarnings(change),
+    ...ofFeatures.flat(),
     ...pausedUpdateWarnings(service),
     ...labelWarnings(labels, "service"),
     ...labelWarnings(ofContainers, "container"),
     ...unadoptedLabelWarnings(service.spec),
-    ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
     ...(await portAddressWarnings(change, modules)),
     ...(await serviceNetworkWarnings(change, modules.networks)),
-    ...(await serviceFirewallWarnings(change, modules, signal)),
     ...serviceVolumeWarnings(service.spec),
     ...containerLabelWarnings(service.spec),
     ...blueGreenWarnings(service.spec, await modules.swarm.nodes()),
     ...scheduleWarnings(change.before, service),
   ];
   if (await isPublishIneffective(service, modules)) problems.push(discardedPorts);
-  return await withRouteProblems(
-    problems.length === 0 ? warnings : [...(warnings ?? []), ...new Set(problems)],
-    service,
-    modules,
-  );
+  return problems.length === 0 ? warnings : [...(warnings ?? []), ...new Set(problems)];
 }
 
 /**

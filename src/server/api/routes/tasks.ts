@@ -1,6 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { isOutdatedProxy } from "../../../features/http-routing/mod.ts";
 import { type Call, json, type Reply } from "../../../lib/api/call.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import type { Node, Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
@@ -23,6 +22,7 @@ const accepted = ["_up-to-date", "desired-state", "id", "label", "name", "node",
 async function list(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), accepted);
   await modules.swarm.checkRecords(call.gone);
+  const { features } = modules;
   const control = modules.swarm.control();
   const services = new Set(
     await Promise.all(filters.get("service").map(async (term) => (await control.findService(term)).id)),
@@ -49,7 +49,7 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
       (nodes.size === 0 || nodes.has(task.nodeId)) &&
       (states.size === 0 || states.has(task.desiredState)) &&
       isOfRuntime(task, filters) &&
-      (!onlyCurrent || isUpToDate(task, byId.get(task.serviceId), nodesById)),
+      (!onlyCurrent || isUpToDate(task, byId.get(task.serviceId), { nodes: nodesById, features })),
   );
   const localIds = modules.networks.localIdsOfPredefined();
   return json(new ShapedList(tasks, (task) => taskJson(taskWithLocalIds(task, localIds))));
@@ -99,10 +99,14 @@ function nameOf(task: Task, services: ReadonlyMap<string, Service>): string {
  * Whether the task runs what its service requests now. The CLI waits until enough tasks do. The same rule decides
  * whether a task is replaced.
  */
-function isUpToDate(task: Task, service: Service | undefined, nodes: ReadonlyMap<string, Node>): boolean {
+function isUpToDate(
+  task: Task,
+  service: Service | undefined,
+  { nodes, features }: { readonly nodes: ReadonlyMap<string, Node> } & Pick<ApiModules, "features">,
+): boolean {
   // The CLI would report the success of a blue-green update before its tasks have been checked.
   if (service === undefined || isIdle(service, task)) return false;
   if (service.jobStatus !== undefined) return isCurrentTask(task, service);
-  if (isOutdatedProxy(service, nodes.get(task.nodeId), task)) return false;
+  if (features.some((feature) => feature.isOutdated?.(service, nodes.get(task.nodeId), task))) return false;
   return !differsFromService({ service, node: (id) => nodes.get(id) }, task);
 }

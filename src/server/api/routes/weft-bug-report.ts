@@ -2,7 +2,7 @@ import { networkInterfaces } from "node:os";
 import type { Route } from "../modules.ts";
 import { bugReport } from "../shapes/bug-report.ts";
 import { withoutSecrets } from "../shapes/without-secrets.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft bugreport`. */
 export const weftBugReportRoutes: readonly Route[] = [

@@ -1,8 +1,10 @@
 // Who may capture what. test/integration/features/capture has real packets.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { hostNamespacePath } from "../../../core/network/mod.ts";
+import { captureFeature } from "../../../features/capture/feature.ts";
 import { namespaceToCapture } from "../../../features/capture/mod.ts";
 import { TaskCalls } from "../../../lib/wire/gen/node_tasks_pb.ts";
 import { NodeSchema, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
@@ -10,9 +12,11 @@ import { provide } from "../../../swarm/shared/mod.ts";
 import { type ApiFixture, openFixture } from "../fixture.ts";
 import { taskHandlers } from "./remote-tasks/handlers.ts";
 
+const features = [captureFeature];
+
 const taskId = "1".repeat(25);
 const taskName = `web.1.${taskId}`;
-const guarded = { settings: { authorizationPlugins: ["guard"] } };
+const guarded = { features, settings: { authorizationPlugins: ["guard"] } };
 
 interface Question {
   readonly RequestMethod: string;
@@ -44,7 +48,7 @@ async function openManager(node: ApiFixture, weftVersion: string): Promise<ApiFi
   const containerId = await createContainer(node, taskName);
   await node.modules.containers.adopt(containerId, { id: taskId, serviceId: "web", nodeId: "node1" });
 
-  const manager = await openFixture();
+  const manager = await openFixture({ features });
   const { swarm } = manager.modules;
   await swarm.init();
   const status = { runtimeStatus: { case: "container", value: { containerId } } } as const;
@@ -84,7 +88,7 @@ test("the plugins of the task's node decide too", async () => {
 });
 
 test("a node that runs dockerd is named", async () => {
-  await using node = await openFixture();
+  await using node = await openFixture({ features });
   await using manager = await openManager(node, "");
 
   const response = await manager.request("POST", `/weft/containers/${taskName}/capture`);
@@ -93,7 +97,7 @@ test("a node that runs dockerd is named", async () => {
 });
 
 test("a capture gets no namespace that an exec could not capture", async () => {
-  await using api = await openFixture();
+  await using api = await openFixture({ features });
   const { containers } = api.modules;
   const start = async (name: string, hostConfig: object) => {
     await api.request("POST", `/containers/${await createContainer(api, name, hostConfig)}/start`);

@@ -4,7 +4,7 @@ import { invalid } from "../../../lib/api/errors.ts";
 import { http2ServerFor } from "../../../lib/base/http2-guards.ts";
 import { multiplexHeaders, multiplexOptions, multiplexWindowBytes } from "../contract/mod.ts";
 import type { ApiModules, Route } from "../modules.ts";
-import { streamRoute } from "../../../lib/api/contract-routes.ts";
+import { streamRoute } from "./contract-route.ts";
 
 /** Carries all connections of a `weft` command in one, which is one session of ssh. */
 export const weftConnectionRoutes: readonly Route[] = [streamRoute("POST /weft/connections", { hijack: multiplex })];

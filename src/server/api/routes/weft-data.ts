@@ -4,7 +4,7 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { Secret } from "../../../lib/base/secret.ts";
 import { dataBody } from "../contract/bodies.ts";
 import type { ApiModules, Route } from "../modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft secret update` and `weft config update`: new data under the old name. */
 export const weftDataRoutes: readonly Route[] = (["secret", "config"] as const).map((kind) =>

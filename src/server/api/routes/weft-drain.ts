@@ -6,7 +6,7 @@ import { invalid } from "../../../lib/api/errors.ts";
 import { NodeSpec_Availability, NodeSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { drainBody } from "../contract/bodies.ts";
 import type { ApiModules, Route } from "../modules.ts";
-import { jsonLine, streamRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonLine, streamRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft drain`. */
 export const weftDrainRoutes: readonly Route[] = [streamRoute("POST /weft/drain", { handle: drain })];

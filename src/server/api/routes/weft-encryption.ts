@@ -1,6 +1,6 @@
 import type { Route } from "../modules.ts";
 import { encryptionResponse } from "../shapes/encryption.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft doctor encryption` and `weft rotate-keys`. */
 export const weftEncryptionRoutes: readonly Route[] = [

@@ -1,5 +1,5 @@
 import type { Route } from "../modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft firewall`. Docker has nothing below `/weft`. */
 export const weftFirewallRoutes: readonly Route[] = [

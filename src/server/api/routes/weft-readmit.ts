@@ -2,7 +2,7 @@ import * as z from "zod";
 import { invalid } from "../../../lib/api/errors.ts";
 import { readmitBody } from "../contract/bodies.ts";
 import type { Route } from "../modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft readmit`. */
 export const weftReadmitRoutes: readonly Route[] = [

@@ -4,7 +4,7 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { Secret } from "../../../lib/base/secret.ts";
 import { loginBody, logoutBody } from "../contract/bodies.ts";
 import type { ApiModules, Route } from "../modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft registry`: the swarm's registry logins for services' tasks. */
 export const weftRegistryRoutes: readonly Route[] = [

@@ -18,7 +18,7 @@ import {
 import type { TasksReport } from "../contract/mod.ts";
 import type { ApiModules, Route } from "../modules.ts";
 import { stateName } from "../shapes/task.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./contract-route.ts";
 import { containerIdOf } from "./remote-tasks/locate.ts";
 import { type MeasuredTask, measureTasks } from "./remote-tasks/measure.ts";
 

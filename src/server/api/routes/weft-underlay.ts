@@ -1,7 +1,7 @@
 import { decodeBody } from "../../../lib/api/go-json.ts";
 import { underlayBody } from "../contract/bodies.ts";
 import type { Route } from "../modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** Weft's own API for `weft underlay`. */
 export const weftUnderlayRoutes: readonly Route[] = [

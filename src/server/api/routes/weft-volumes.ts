@@ -4,9 +4,9 @@ import { invalid } from "../../../lib/api/errors.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { VolumeCalls } from "../../../lib/wire/gen/node_volumes_pb.ts";
 import { missingDataKind, type Swarm, type VolumeStatus } from "../../../swarm/shared/mod.ts";
-import { acceptDataBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "../contract/bodies.ts";
+import { acceptDataBody, moveVolumeBody, useVolumeBody, volumeBody } from "../contract/bodies.ts";
 import type { ApiModules, Route } from "../modules.ts";
-import { jsonRoute } from "../../../lib/api/contract-routes.ts";
+import { jsonRoute } from "./contract-route.ts";
 
 /** How long one node may take to measure its volumes. */
 const measureMs = 20_000;
@@ -20,11 +20,6 @@ export const weftVolumeRoutes: readonly Route[] = [
   }),
   jsonRoute("POST /weft/volumes/use", rebinding(useVolumeBody)),
   jsonRoute("POST /weft/volumes/start-empty", rebinding(volumeBody)),
-  jsonRoute("POST /weft/volumes/switch-back", async (call, { swarm, swarmBackups }) => {
-    const request = await bodyOf(call, switchBackBody);
-    await swarm.checkRecords(call.gone);
-    return await swarmBackups.switchBack(request, call.gone);
-  }),
   jsonRoute("POST /weft/volumes/accept", async (call, { swarm }) => {
     const { service } = await bodyOf(call, acceptDataBody);
     await swarm.checkRecords(call.gone);

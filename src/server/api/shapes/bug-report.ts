@@ -1,5 +1,6 @@
 import { formatCidr } from "../../../lib/base/ip.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import type { ResponseOf } from "../contract/mod.ts";
 import type { ApiModules } from "../modules.ts";
 import { encryptionResponse } from "./encryption.ts";
 
@@ -8,7 +9,7 @@ import { encryptionResponse } from "./encryption.ts";
  * accident. Messages may still quote a spec, so the result must pass `withoutSecrets`.
  */
 export async function bugReport(modules: ApiModules, signal: AbortSignal) {
-  const { host, clock, containers, networks, swarm, doctor, recentLines } = modules;
+  const { host, clock, containers, networks, swarm, features, recentLines } = modules;
   const { debug, dataRoot, execRoot, liveRestore, cgroupDriver, addressPools, warnings, ...other } = modules.settings();
   const loggingDriver = other.containers.logDriver;
   const { id: _, ...machine } = host;
@@ -16,11 +17,13 @@ export async function bugReport(modules: ApiModules, signal: AbortSignal) {
   const { state, error, controlAvailable, nodeAddress, remoteManagers } = swarm.info();
   const runc = await modules.runc();
   const all = await networks.list();
+  const parts = await Promise.all(features.map((feature) => feature.bugReport?.(modules, signal)));
+  const ofFeatures: Pick<ResponseOf<"GET /weft/bugreport">, "doctor"> = Object.assign({}, ...parts);
   return {
     time: now.toISOString(),
     host: { ...machine, runcVersion: runc?.version ?? "", runcCommit: runc?.source ?? "" },
     settings: { debug, dataRoot, execRoot, liveRestore, loggingDriver, cgroupDriver, addressPools, warnings },
-    doctor: await doctor.examineHost({ only: [], measures: false }, signal),
+    ...ofFeatures,
     swarm: {
       state,
       error,

@@ -2,8 +2,9 @@ import { type CgroupFacts, type ContainerRecord, logDrivers } from "../../../cor
 import { builtInDrivers } from "../../../core/network/mod.ts";
 import { dockerVersion } from "../../../lib/api/version.ts";
 import type { NodeTLSInfo } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import type { HostFacts } from "../../../swarm/feature/mod.ts";
 import type { SwarmInfo } from "../../../swarm/shared/mod.ts";
-import type { ApiSettings, HostFacts } from "../modules.ts";
+import type { ApiSettings } from "../modules.ts";
 import { swarmInfoJson } from "./swarm.ts";
 import { genericResourceJson } from "./task-spec.ts";
 import { rfc3339 } from "./time.ts";

@@ -1,8 +1,10 @@
+import type { NetworkModule } from "../../../core/network/mod.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import type { Log, RecentLines } from "../../../lib/base/log.ts";
 import type { Meter } from "../../../lib/base/meter.ts";
 import type { Random } from "../../../lib/base/random.ts";
 import type { Seal, Store } from "../../../lib/store/mod.ts";
+import type { Feature, FeatureHost } from "../../../swarm/feature/mod.ts";
 import type { ApiModules } from "../../api/mod.ts";
 import type { DaemonConfig } from "../config.ts";
 import type { HostSettings } from "../host-daemon/settings.ts";
@@ -13,6 +15,10 @@ export interface ModulesOptions extends DaemonOptions {
   readonly sealKey: Uint8Array;
   readonly engineId: string;
   readonly meter: Meter;
+  readonly features: readonly Feature[];
+  /** The host, with the fields that the features have prepared. */
+  readonly prepared: FeatureHost;
+  readonly onNetwork: (network: NetworkModule) => void;
   /** Resolves when the API can be reached. */
   readonly listening: Promise<void>;
   /** Requests that managers forward are served with these. */

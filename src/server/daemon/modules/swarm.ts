@@ -13,39 +13,14 @@ import {
 } from "../../../core/engine/mod.ts";
 import { type GossipOptions, openGossip } from "../../../core/gossip/mod.ts";
 import type { HostKernel } from "../../../core/kernel/mod.ts";
-import type { HostPolicy, HostQueries, NetworkReader, NodeNetworks } from "../../../core/network/mod.ts";
+import type { NodeNetworks } from "../../../core/network/mod.ts";
 import { openTunnels } from "../../../core/underlay/mod.ts";
-import type { SwarmBackups } from "../../../features/backups/swarm/mod.ts";
-import type { Doctor } from "../../../features/doctor/mod.ts";
-import type { Edge } from "../../../features/edge/mod.ts";
-import {
-  ableLabel,
-  type HttpProxy,
-  haproxyProblem,
-  type ReceivedRoutes,
-  supervisorVersion,
-} from "../../../features/http-routing/mod.ts";
-import { lookupHandlers } from "../../../features/lookups/mod.ts";
-import { networkHandlers } from "../../../features/networks/mod.ts";
-import { flowHandlers, type HostFlows } from "../../../features/policy/flow-log/mod.ts";
-import { policyHandlers } from "../../../features/policy/mod.ts";
-import type { ThroughputHandlers } from "../../../features/throughput/mod.ts";
-import { type HostTraffic, trafficHandlers } from "../../../features/traffic/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { systemLinks } from "../../../lib/base/link-table.ts";
 import { meteredStore } from "../../../lib/store/mod.ts";
-import { BackupCalls } from "../../../lib/wire/gen/node_backups_pb.ts";
-import { DoctorCalls } from "../../../lib/wire/gen/node_doctor_pb.ts";
-import { EdgeCalls } from "../../../lib/wire/gen/node_edge_pb.ts";
-import { FlowCalls } from "../../../lib/wire/gen/node_flows_pb.ts";
-import { HttpCalls } from "../../../lib/wire/gen/node_http_pb.ts";
-import { LookupCalls } from "../../../lib/wire/gen/node_lookups_pb.ts";
-import { NetworkCalls } from "../../../lib/wire/gen/node_networks_pb.ts";
-import { PolicyCalls } from "../../../lib/wire/gen/node_policy_pb.ts";
 import { TaskCalls } from "../../../lib/wire/gen/node_tasks_pb.ts";
-import { ThroughputCalls } from "../../../lib/wire/gen/node_throughput_pb.ts";
-import { TrafficCalls } from "../../../lib/wire/gen/node_traffic_pb.ts";
 import { VolumeCalls } from "../../../lib/wire/gen/node_volumes_pb.ts";
+import type { HostModules } from "../../../swarm/feature/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine, volumeHandlers } from "../../../swarm/node/mod.ts";
 import {
   type DiskProblem,
@@ -57,7 +32,6 @@ import {
 } from "../../../swarm/shared/mod.ts";
 import { dockerVersion, taskHandlers } from "../../api/mod.ts";
 import type { ModuleContext } from "./context.ts";
-import { swarmFeatures } from "../features.ts";
 
 /** This host's node. It is opened before the modules that these promises and functions lead to. */
 export function openNode(
@@ -69,23 +43,11 @@ export function openNode(
     readonly volumes: HostVolumes;
     readonly networks: () => NodeNetworks;
     readonly engine: Promise<TaskEngine & { readonly contents: VolumeContents }>;
-    readonly opened: Promise<{
-      readonly doctor: Doctor;
-      readonly edge: Edge;
-      readonly proxies: HttpProxy;
-      readonly swarmBackups: SwarmBackups;
-      readonly throughput: ThroughputHandlers;
-      readonly traffic: HostTraffic;
-    }>;
-    readonly routes: ReceivedRoutes;
-    readonly policy: () => HostPolicy;
-    readonly queries: () => HostQueries;
-    readonly reader: () => NetworkReader;
-    readonly hostFlows: HostFlows;
+    readonly started: Promise<HostModules>;
   },
   signal: AbortSignal,
 ): Promise<OpenSwarm> {
-  const { config, meter } = options;
+  const { config, meter, features, prepared } = options;
   const { dataRoot, execRoot } = config();
   const { clock, random } = base;
   const [space, writes] = [new FullDisk(dataRoot), new ReadOnlyDisk(dataRoot, clock)];
@@ -122,60 +84,8 @@ export function openNode(
         probe: async (host, until) => (await probeHost(host, until)) !== "silent",
       },
       services: [
-        provide(
-          BackupCalls,
-          later.opened.then(({ swarmBackups }) => swarmBackups.handlers),
-        ),
-        provide(
-          DoctorCalls,
-          later.opened.then(({ doctor }) => doctor.handlers),
-        ),
-        provide(
-          EdgeCalls,
-          later.opened.then(({ edge }) => edge.handlers),
-        ),
-        provide(FlowCalls, flowHandlers(later.hostFlows)),
-        provide(HttpCalls, {
-          reportProxies: async (_request, until) => ({ proxies: await (await later.opened).proxies.reports(until) }),
-          reportClosedPorts: async () => ({ ports: await later.networks().closedMeshPorts() }),
-          awaitRefusal: async ({ taskId }, until) => ({
-            reason: await (await later.opened).proxies.awaitRefusal(taskId, until),
-          }),
-          awaitTasks: async ({ serviceIds }, until) => {
-            await (await later.opened).proxies.untilReached(serviceIds, until);
-            return {};
-          },
-          probePages: async ({ serviceIds }, until) => ({
-            pages: await (await later.opened).proxies.probePages(serviceIds, until),
-          }),
-          comparePages: async (request, until) => ({
-            pages: await (await later.opened).proxies.comparePages(request, until),
-          }),
-          countRequests: async (request, until) => ({
-            seconds: await (await later.opened).proxies.countRequests(request, until),
-          }),
-          reportTraffic: async () => ({
-            routes: (await (await later.opened).proxies.traffic()).map((one) => ({
-              ...one,
-              otherRoutes: [...one.otherRoutes],
-            })),
-          }),
-        }),
-        provide(LookupCalls, lookupHandlers(later.queries)),
-        provide(
-          NetworkCalls,
-          networkHandlers(later.reader, async () => (await options.apiModules).containers.list()),
-        ),
-        provide(PolicyCalls, policyHandlers(later.policy)),
+        ...features.flatMap((feature) => feature.calls?.(prepared, later.started) ?? []),
         provide(TaskCalls, options.apiModules.then(taskHandlers)),
-        provide(
-          ThroughputCalls,
-          later.opened.then(({ throughput }) => throughput),
-        ),
-        provide(
-          TrafficCalls,
-          later.opened.then(({ traffic }) => trafficHandlers(traffic)),
-        ),
         provide(
           VolumeCalls,
           later.engine.then((engine) => volumeHandlers(transfers, { ...engine, prepareTask })),
@@ -183,20 +93,20 @@ export function openNode(
       ],
       hostname: hostname(),
       engineVersion: dockerVersion,
-      proxyVersion: supervisorVersion(),
+      proxyVersion: features.find((feature) => feature.proxyVersion)?.proxyVersion?.() ?? "",
       get labels() {
-        const able = haproxyProblem() === undefined ? { [ableLabel.name]: ableLabel.value } : {};
+        const ofFeatures = features.flatMap((feature) => Object.entries(feature.engineLabels?.() ?? {}));
         const disk = diskProblem();
         return {
           ...engineLabels(config().labels),
-          ...able,
+          ...Object.fromEntries(ofFeatures),
           ...hostAccessEngineLabels(config().allowedHostAccess),
           ...(disk !== undefined && { [diskLabel]: disk }),
         };
       },
       genericResources: config().genericResources,
       allowedHostAccess: config().allowedHostAccess,
-      features: swarmFeatures(later.routes),
+      features: features.flatMap((feature) => feature.swarmHooks?.(prepared) ?? []),
     },
     signal,
   );

@@ -10,6 +10,7 @@ import { searchOf } from "../../../../src/lib/base/testing-search.ts";
 import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import { operations } from "../../../../src/server/api/contract/operations.ts";
 import { allRoutes } from "../../../../src/server/api/routes/all.ts";
+import { allFeatures } from "../../../../src/server/daemon/features.ts";
 import { apiTargets, tarOf, type World } from "../../../cut-streams/api.ts";
 import { buildkitTargets } from "../../../cut-streams/buildkit.ts";
 import { connectionsTarget } from "../../../cut-streams/connections.ts";
@@ -108,7 +109,9 @@ function planCuts(targets: readonly Target[], length: number, random: Random) {
 
 /** Docker's other streaming routes have no mark by which they could be found. */
 function missingRoutes(targets: readonly Target[]): readonly string[] {
-  const hijacking = allRoutes.filter(({ hijack }) => hijack !== undefined).map((one) => `${one.method} ${one.path}`);
+  const hijacking = allRoutes(allFeatures)
+    .filter(({ hijack }) => hijack !== undefined)
+    .map((one) => `${one.method} ${one.path}`);
   const streaming = Object.entries(operations).flatMap(([name, one]) => ("stream" in one ? [name] : []));
   return [...hijacking, ...streaming].filter(
     (route) => !targets.some(({ name }) => `${name} `.startsWith(`${route} `)),

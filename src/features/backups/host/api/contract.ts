@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { type JsonOf, namedObject, type Operations } from "../../../../lib/api/schema.ts";
-import { backupBody } from "../../../../server/api/contract/bodies.ts";
+import { backupBody } from "./bodies.ts";
 
 const hasChanged = z
   .boolean()

@@ -1,15 +1,21 @@
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import * as z from "zod";
-import type { Call, Reply } from "../../../../lib/api/call.ts";
+import type { Call, Reply, RouteFor } from "../../../../lib/api/call.ts";
+import { contractRoutes } from "../../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../../lib/api/errors.ts";
 import { Secret } from "../../../../lib/base/secret.ts";
-import { backupBody } from "../../../../server/api/contract/bodies.ts";
-import type { ApiModules, Route } from "../../../../server/api/modules.ts";
-import { jsonRoute, streamRoute } from "../../../../lib/api/contract-routes.ts";
+import type { RouteModules } from "../../../../swarm/feature/mod.ts";
+import type { Backups } from "../backups.ts";
+import { restartAfterResponse } from "../backups.ts";
+import { backupBody } from "./bodies.ts";
+import type { backupOperations } from "./contract.ts";
+
+type Modules = RouteModules & { readonly backups: Backups };
+const { jsonRoute, streamRoute } = contractRoutes<typeof backupOperations, Modules>();
 
 /** Weft's own API for `weft host backup` and `weft host restore`. */
-export const weftBackupRoutes: readonly Route[] = [
+export const backupRoutes: readonly RouteFor<Modules>[] = [
   streamRoute("POST /weft/backup", { handle: take }),
   jsonRoute("GET /weft/backup/{id}", ({ params }, { backups }) => backups.contents(params["id"] ?? "")),
   jsonRoute("POST /weft/backup/read", async (call, { backups }) => await backups.read(call.body, keysOf(call))),
@@ -18,7 +24,7 @@ export const weftBackupRoutes: readonly Route[] = [
   jsonRoute("POST /weft/restore/volume", restoreVolume),
 ];
 
-async function take(call: Call, { backups }: ApiModules): Promise<Reply> {
+async function take(call: Call, { backups }: Modules): Promise<Reply> {
   const parsed = backupBody.safeParse((await call.json()) ?? {});
   if (!parsed.success) throw invalid(`invalid request for a backup: ${z.prettifyError(parsed.error)}`);
   const { passphrase, ...wanted } = parsed.data;
@@ -34,20 +40,13 @@ async function take(call: Call, { backups }: ApiModules): Promise<Reply> {
   };
 }
 
-async function restore(call: Call, { backups }: ApiModules) {
+async function restore(call: Call, { backups }: Modules) {
   const report = await backups.restore({ file: call.body, keys: keysOf(call) }, call.gone);
   restartAfterResponse(call, backups);
   return report;
 }
 
-/** The response may be sent much later, because it waits for authorization plugins. */
-export function restartAfterResponse(call: Call, backups: ApiModules["backups"]): void {
-  const restart = () => setImmediate(() => call.signal.aborted || backups.restart());
-  if (call.gone.aborted) restart();
-  else call.gone.addEventListener("abort", restart, { once: true });
-}
-
-async function restoreVolume(call: Call, { backups }: ApiModules) {
+async function restoreVolume(call: Call, { backups }: Modules) {
   const name = call.query.text("name");
   const target = call.query.text("as") || name;
   return await backups.restoreVolume({ file: call.body, keys: keysOf(call), name, target }, call.gone);

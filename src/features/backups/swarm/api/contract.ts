@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "../../../../lib/api/schema.ts";
+import { type JsonOf, missingNode, namedObject, type Operations } from "../../../../lib/api/schema.ts";
 import {
   backupsEnableBody,
   backupsProbeBody,
@@ -7,8 +7,8 @@ import {
   backupsRunBody,
   backupsVerifyBody,
   restoreVolumesBody,
-} from "../../../../server/api/contract/bodies.ts";
-import { missingNode } from "../../../policy/flow-log/api/contract.ts";
+  switchBackBody,
+} from "./bodies.ts";
 
 export const backupStatus = namedObject("BackupStatus", {
   savedAt: z.string().nullable().describe("The time of the data in the last good snapshot."),
@@ -122,5 +122,13 @@ export const swarmBackupOperations = {
     body: restoreVolumesBody,
     stream: "lines",
     response: progress,
+  },
+  "POST /weft/volumes/switch-back": {
+    summary: "Replace a volume by a superseded copy, and set the current one aside",
+    body: switchBackBody,
+    response: z.object({
+      names: z.array(z.string()).describe("The volumes that were replaced."),
+      outdatedJobs: z.array(z.string()).describe("The jobs that the next deployment repeats."),
+    }),
   },
 } satisfies Operations;

@@ -1,10 +1,15 @@
 import * as z from "zod";
-import { type Report, Repository, readInventory } from "../mod.ts";
 import { drained } from "../../../../lib/api/backpressure.ts";
-import type { Call, Reply } from "../../../../lib/api/call.ts";
+import type { Call, Reply, RouteFor } from "../../../../lib/api/call.ts";
+import { contractRoutes, type ResponseIn } from "../../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../../lib/api/errors.ts";
 import { AsyncQueue } from "../../../../lib/base/async.ts";
 import { EngineError } from "../../../../lib/base/errors.ts";
+import type { RouteModules } from "../../../../swarm/feature/mod.ts";
+import type { Backups } from "../../host/mod.ts";
+import { restartAfterResponse } from "../../host/mod.ts";
+import { type Report, Repository, readInventory } from "../mod.ts";
+import type { SwarmBackups } from "../swarm-backups.ts";
 import {
   backupsEnableBody,
   backupsProbeBody,
@@ -12,16 +17,17 @@ import {
   backupsRunBody,
   backupsVerifyBody,
   restoreVolumesBody,
-} from "../../../../server/api/contract/bodies.ts";
-import type { ResponseOf } from "../../../../server/api/contract/mod.ts";
-import type { ApiModules, Route } from "../../../../server/api/modules.ts";
-import { jsonLine, jsonRoute, streamRoute } from "../../../../lib/api/contract-routes.ts";
-import { restartAfterResponse } from "../../host/api/routes.ts";
+  switchBackBody,
+} from "./bodies.ts";
+import type { swarmBackupOperations } from "./contract.ts";
 
-type Progress = ResponseOf<"POST /weft/backups/run">;
+type Modules = RouteModules & { readonly backups: Backups; readonly swarmBackups: SwarmBackups };
+const { jsonLine, jsonRoute, streamRoute } = contractRoutes<typeof swarmBackupOperations, Modules>();
+
+type Progress = ResponseIn<(typeof swarmBackupOperations)["POST /weft/backups/run"]>;
 
 /** Weft's own API for `weft backups` and `weft volume restore`. */
-export const weftSwarmBackupRoutes: readonly Route[] = [
+export const swarmBackupRoutes: readonly RouteFor<Modules>[] = [
   jsonRoute("GET /weft/backups", async (call, modules) => {
     await modules.swarm.checkRecords(call.gone);
     return await statusOf(modules, call.gone);
@@ -78,6 +84,11 @@ export const weftSwarmBackupRoutes: readonly Route[] = [
       });
     },
   }),
+  jsonRoute("POST /weft/volumes/switch-back", async (call, { swarm, swarmBackups }) => {
+    const request = await bodyOf(call, switchBackBody, "a volume");
+    await swarm.checkRecords(call.gone);
+    return await swarmBackups.switchBack(request, call.gone);
+  }),
   streamRoute("POST /weft/volumes/restore", {
     async handle(call, { swarm, swarmBackups }) {
       const { node, at, ...options } = await bodyOf(call, restoreVolumesBody);
@@ -88,7 +99,7 @@ export const weftSwarmBackupRoutes: readonly Route[] = [
   }),
 ];
 
-async function statusOf({ swarm, swarmBackups }: ApiModules, signal: AbortSignal) {
+async function statusOf({ swarm, swarmBackups }: Modules, signal: AbortSignal) {
   const { settings, repository, volumes, records, prune } = await swarmBackups.status();
   const { locations, missingNodes } = await readInventory(swarm, signal);
   return {
@@ -140,9 +151,9 @@ async function progressOf(work: (report: Report) => Promise<unknown>): Promise<R
   };
 }
 
-async function bodyOf<T>(call: Call, body: z.ZodType<T>): Promise<T> {
+async function bodyOf<T>(call: Call, body: z.ZodType<T>, subject = "backups"): Promise<T> {
   const parsed = body.safeParse(await call.json());
-  if (!parsed.success) throw invalid(`invalid request for backups: ${z.prettifyError(parsed.error)}`);
+  if (!parsed.success) throw invalid(`invalid request for ${subject}: ${z.prettifyError(parsed.error)}`);
   return parsed.data;
 }
 

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { type JsonOf, namedObject, type Operations } from "../../../../lib/api/schema.ts";
+import { type JsonOf, missingNode, namedObject, type Operations } from "../../../../lib/api/schema.ts";
 
 const flowEnd = namedObject("FlowEnd", {
   kind: z
@@ -41,11 +41,6 @@ export const flow = namedObject("Flow", {
   needsNoRule: z.boolean().optional().describe("Set if no rule is suggested for it, as for probes of `weft doctor`."),
 });
 export type Flow = JsonOf<typeof flow>;
-
-export const missingNode = namedObject("MissingNode", {
-  node: z.string().describe("Its host name."),
-  reason: z.string().describe("Why its part is missing."),
-});
 
 const flowsReport = namedObject("FlowsReport", {
   flows: z.array(flow),

@@ -1,16 +1,22 @@
 import { parseDisplayName } from "../../../../core/network/mod.ts";
-import { type FlowsReport, maxNameLength } from "../mod.ts";
 import { drained } from "../../../../lib/api/backpressure.ts";
+import type { RouteFor } from "../../../../lib/api/call.ts";
 import { type Call, json, type Reply } from "../../../../lib/api/call.ts";
+import { contractRoutes } from "../../../../lib/api/contract-routes.ts";
 import { invalid } from "../../../../lib/api/errors.ts";
-import type { ApiModules, Route } from "../../../../server/api/modules.ts";
+import type { RouteModules } from "../../../../swarm/feature/mod.ts";
 import { flowJson } from "../flow-json.ts";
-import { jsonLine, streamRoute } from "../../../../lib/api/contract-routes.ts";
+import { type FlowsReport, maxNameLength } from "../mod.ts";
+import type { Flows } from "../swarm-flows.ts";
+import type { flowsOperations } from "./contract.ts";
+
+type Modules = RouteModules & { readonly flows: Flows };
+const { jsonLine, streamRoute } = contractRoutes<typeof flowsOperations, Modules>();
 
 /** Weft's own API for `weft flows`. */
-export const weftFlowsRoutes: readonly Route[] = [streamRoute("GET /weft/flows", { handle: listFlows })];
+export const flowsRoutes: readonly RouteFor<Modules>[] = [streamRoute("GET /weft/flows", { handle: listFlows })];
 
-async function listFlows({ query, gone }: Call, { flows }: ApiModules): Promise<Reply> {
+async function listFlows({ query, gone }: Call, { flows }: Modules): Promise<Reply> {
   const name = parseDisplayName(query.text("name"));
   if (name.length > maxNameLength)
     throw invalid(`the name has ${name.length} characters, expected at most ${maxNameLength}`);

@@ -4,14 +4,14 @@
 import { Readable, type Writable } from "node:stream";
 import * as z from "zod";
 import { deliver } from "../../../../lib/api/backpressure.ts";
-import { type Call, json, type Reply } from "../../../../lib/api/call.ts";
+import { type Call, json, jsonBytes, type Reply } from "../../../../lib/api/call.ts";
 import { formatVersion } from "../../../../lib/api/version.ts";
 import { messageOf } from "../../../../lib/base/errors.ts";
 import { parseForeignJson } from "../../../../lib/base/json.ts";
 import { encodeFrame, type Hijacked } from "../../../../lib/wire/http/mod.ts";
 import { isOneOff } from "../../../../swarm/shared/mod.ts";
 import { shownHeaders } from "../../authorization.ts";
-import { jsonBytes, readBody } from "../../body.ts";
+import { readBody } from "../../body.ts";
 import { anyTaskHeader } from "../../contract/mod.ts";
 import type { ApiModules, Route } from "../../modules.ts";
 import { locateContainer, locateExec, type RemoteTarget, remoteExecId } from "./locate.ts";

@@ -8,7 +8,7 @@ import { serveForwarded } from "./serve.ts";
 
 /** This node's side of managers' calls about its tasks. */
 export function taskHandlers(modules: ApiModules): NodeHandlers<typeof TaskCalls> {
-  const router = new Router(allRoutes);
+  const router = new Router(allRoutes(modules.features));
   return {
     forward: (requests, signal) => serveForwarded({ modules, router }, requests, signal),
     measureTasks: async ({ taskIds }, signal) => ({ tasks: await measureTasks(modules, taskIds, signal) }),

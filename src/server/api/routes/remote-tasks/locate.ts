@@ -1,5 +1,6 @@
 // Finds the task on another node that a request means. Managers assign the names and nodes of tasks. The ids of their
 // containers are what nodes report, so they are not trusted to be unique.
+import { unlessMissing } from "../../../../lib/api/errors.ts";
 import { EngineError, hasCode } from "../../../../lib/base/errors.ts";
 import type { Task } from "../../../../lib/wire/gen/swarm_objects_pb.ts";
 import { allowsRemoteCommands, type Swarm, taskName } from "../../../../swarm/shared/mod.ts";
@@ -69,13 +70,4 @@ export async function locateExec({ swarm }: Modules, term: string): Promise<Remo
   if (id === undefined || !swarm.info().controlAvailable) return undefined;
   const task = await unlessMissing(swarm.control().findTask(Buffer.from(taskId, "hex").toString()));
   return task && { task, id };
-}
-
-export async function unlessMissing<T>(lookup: Promise<T>): Promise<T | undefined> {
-  try {
-    return await lookup;
-  } catch (error) {
-    if (hasCode(error, "not-found")) return undefined;
-    throw error;
-  }
 }

@@ -1,6 +1,7 @@
 // A manager's end of the call that carries one request to a task's node.
 import { addAbortListener } from "node:events";
 import { PassThrough, type Writable } from "node:stream";
+import { unlessMissing } from "../../../../lib/api/errors.ts";
 import { withSignal } from "../../../../lib/base/async.ts";
 import { EngineError, hasCode, messageOf } from "../../../../lib/base/errors.ts";
 import { visible } from "../../../../lib/base/foreign-text.ts";
@@ -12,7 +13,6 @@ import {
 import type { Task } from "../../../../lib/wire/gen/swarm_objects_pb.ts";
 import { checkCallable, type Fields, nameOfNode, taskName } from "../../../../swarm/shared/mod.ts";
 import type { ApiModules } from "../../modules.ts";
-import { unlessMissing } from "./locate.ts";
 
 /** This is longer than a manager waits for a leader, whose absence has a better message. */
 const acceptTimeoutMs = 15_000;

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { jsonBytes } from "../../../../lib/api/call.ts";
 import { type ForwardedResponse_Head, TaskCalls } from "../../../../lib/wire/gen/node_tasks_pb.ts";
 import { NodeSchema, ServiceSchema, TaskSchema } from "../../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../../lib/wire/gen/swarm_types_pb.ts";
 import { type Fields, type NodeHandlers, nodeClient, provide } from "../../../../swarm/shared/mod.ts";
-import { jsonBytes } from "../../body.ts";
 import type { TasksReport } from "../../contract/mod.ts";
 import { type ApiFixture, openFixture } from "../../fixture.ts";
 import { taskHandlers } from "./handlers.ts";

@@ -4,6 +4,7 @@ import { addAbortListener } from "node:events";
 import { Duplex, PassThrough, Readable } from "node:stream";
 import type { ContainerRecord } from "../../../../core/engine/mod.ts";
 import type { Call, Reply } from "../../../../lib/api/call.ts";
+import { jsonBytes } from "../../../../lib/api/call.ts";
 import { invalid } from "../../../../lib/api/errors.ts";
 import { Query } from "../../../../lib/api/query.ts";
 import { splitVersion } from "../../../../lib/api/version.ts";
@@ -18,7 +19,7 @@ import type {
 import type { Hijacked } from "../../../../lib/wire/http/mod.ts";
 import type { Fields } from "../../../../swarm/shared/mod.ts";
 import { authorized, authorizersOf } from "../../authorization.ts";
-import { jsonBytes, parseJson } from "../../body.ts";
+import { parseJson } from "../../body.ts";
 import type { ApiModules, Route } from "../../modules.ts";
 import type { Router } from "../../router.ts";
 import { publishForContainer } from "../container-event.ts";

@@ -6,7 +6,6 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { getHeapSnapshot } from "node:v8";
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
-import { ReceivedRoutes } from "../../../../../src/features/http-routing/mod.ts";
 import { newSwarmId } from "../../../../../src/lib/base/ids.ts";
 import { silentLog as log } from "../../../../../src/lib/base/log.ts";
 import { systemRandom as random } from "../../../../../src/lib/base/random.ts";
@@ -18,7 +17,7 @@ import {
 } from "../../../../../src/lib/wire/gen/swarm_dispatcher_pb.ts";
 import { NetworkSpecSchema, NodeSpec_Availability } from "../../../../../src/lib/wire/gen/swarm_specs_pb.ts";
 import { CertificateSchema, TaskState } from "../../../../../src/lib/wire/gen/swarm_types_pb.ts";
-import { swarmFeatures } from "../../../../../src/server/daemon/features.ts";
+import { swarmFeatures } from "../../../../../src/server/daemon/testing-features.ts";
 import { newNode } from "../../../../../src/swarm/manager/control/certificates.ts";
 import { Control } from "../../../../../src/swarm/manager/control/control.ts";
 import { Manager } from "../../../../../src/swarm/manager/control/manager.ts";
@@ -47,7 +46,7 @@ test("a manager forgets the services, tasks, networks, nodes and sessions that a
   const time = virtualTime();
   const startMs = Date.now();
   const clock = { ...time.clock, wall: () => new Date(startMs + time.clock.now()) };
-  const features = swarmFeatures(new ReceivedRoutes(log));
+  const features = swarmFeatures();
   const shared = { clock, random, log, store: new MemoryStore(), seal: aesSeal(random.bytes(32)) };
   const settings = { spec: undefined, addressPools: ["10.0.0.0/8"], subnetSize: 24, dataPathPort: 4789 };
   const swarm = await createSwarm(shared, { ...settings, availability: NodeSpec_Availability.DRAIN, hostSubnets: [] });
