@@ -241,7 +241,11 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   ["WEFT310", { forgetsAfterS: 600 }, /after 600 s without traffic/],
   [
     "WEFT311",
-    { takenPorts: [{ publish: "0.0.0.0:80/tcp", of: "service shop", why: "in use", holder: "nginx (pid 8)" }] },
+    {
+      takenPorts: [
+        { publish: "0.0.0.0:80/tcp", of: "service shop", service: "shop", why: "in use", holder: "nginx (pid 8)" },
+      ],
+    },
     /^nginx \(pid 8\) has port 0\.0\.0\.0:80\/tcp of this host, which service shop publishes/,
   ],
   [

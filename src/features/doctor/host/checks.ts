@@ -95,9 +95,8 @@ export const hostChecks: readonly HostCheck[] = [
             "correct the service's label weft.publish-on, or give it a constraint for the nodes with such an address",
         }),
       ),
-      ...takenPorts.map(({ publish, of, why: reason, holder }) => {
-        const service = /^service (.+)/.exec(of)?.[1];
-        return cause("WEFT311", "error", {
+      ...takenPorts.map(({ publish, of, service, why: reason, holder }) =>
+        cause("WEFT311", "error", {
           what: `${holder ?? "another program"} has port ${publish} of this host, which ${of} publishes`,
           evidence: [reason],
           remedy:
@@ -105,8 +104,8 @@ export const hostChecks: readonly HostCheck[] = [
               ? `stop that program or give it another port, then run docker restart ${of}`
               : "give that program another port, or stop it unless it is ssh, and this one opens a minute later; or publish another port",
           ...(service !== undefined && { service }),
-        });
-      }),
+        }),
+      ),
     ],
   },
   {

@@ -166,8 +166,8 @@ async function readFirewall(
 }
 
 async function readTakenPorts({ ports }: FirewallReport): Promise<readonly TakenPort[]> {
-  const taken = ports.flatMap(({ publish, container, taken: reason }) =>
-    reason === undefined ? [] : [{ publish, of: container, why: reason }],
+  const taken = ports.flatMap(({ publish, container, service, taken: reason }) =>
+    reason === undefined ? [] : [{ publish, of: container, service, why: reason }],
   );
   return Promise.all(taken.map(async (port) => ({ ...port, holder: await findPortHolder(port.publish) })));
 }

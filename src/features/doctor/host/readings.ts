@@ -201,6 +201,8 @@ export interface TakenPort {
   readonly publish: string;
   /** The name of the container or service that wants the port. */
   readonly of: string;
+  /** Set if a service wants it. */
+  readonly service?: string | undefined;
   readonly why: string;
   /** The program that uses the port, if it was found. */
   readonly holder: string | undefined;

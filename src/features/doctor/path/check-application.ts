@@ -1,11 +1,12 @@
-import { isLoopback, isUnspecified } from "../../../lib/base/ip.ts";
+import { isUnspecified } from "../../../lib/base/ip.ts";
 import type { SocketAddress } from "../../../lib/base/socket-table.ts";
-import { applicationDetailPrefixes, listenEverywhere } from "../../../lib/problems/mod.ts";
+import { applicationDetailPrefixes } from "../../../lib/problems/mod.ts";
+import { describeListeners, explainMissingListener } from "../explanations.ts";
 import { smallProbeBytes } from "../probes.ts";
 import { advise, run } from "../remedy.ts";
 import { hasValidChecksums } from "./check-tunnel.ts";
 import type { Connection, Reach } from "./responses.ts";
-import { bad, type End, named, nameOf, ok, type Path, type Step, untested, warning } from "./step.ts";
+import { bad, calleeOf, type End, named, nameOf, ok, type Path, type Step, untested, warning } from "./step.ts";
 
 /** A single connection may fail because a task has just ended. */
 const failuresThatCount = 2;
@@ -102,28 +103,12 @@ export function acceptsAt({ address }: SocketAddress, addresses: readonly string
 }
 
 function listening(end: End): string {
-  const sockets = end.container.listeners.map(({ address, port }) => `${address}:${port}`);
-  return `listening in ${nameOf(end)}: ${sockets.join(", ") || "nothing"}`;
+  return describeListeners(calleeOf(end));
 }
 
 /** Says how the sockets of a container miss the connections to its address. */
-export function notListening(end: End, { address, port }: { readonly address: string; readonly port: number }) {
-  const common = { evidence: [listening(end)], node: end.node };
-  const sockets = end.container.listeners.filter((one) => one.port === port);
-
-  const elsewhere = sockets.find((one) => !isLoopback(one.address));
-  if (elsewhere !== undefined) {
-    const what = `${named(end)} listens on port ${port} only at ${elsewhere.address}, not at ${address}`;
-    return { ...common, what, remedy: listenEverywhere };
-  }
-
-  if (sockets.length > 0) {
-    const what = `${named(end)} listens on port ${port} only for itself (127.0.0.1)`;
-    return { ...common, what, remedy: "set the application's listen address to 0.0.0.0" };
-  }
-
-  const remedy = "check the application's settings and docker logs; test another port with --port";
-  return { ...common, what: `nothing listens on port ${port} in ${named(end)}`, remedy };
+export function notListening(end: End, target: { readonly address: string; readonly port: number }) {
+  return { ...explainMissingListener(calleeOf(end), target), node: end.node };
 }
 
 /** Any task of the service may get a connection to its virtual IP, so that is only to blame if all of them answer. */

@@ -1,4 +1,4 @@
-import { commandLine, joinRemedies } from "../remedy.ts";
+import { explainRefusal } from "../explanations.ts";
 import { bad, named, ok, type Path, type PortVerdict, type Step, untested } from "./step.ts";
 
 /** Without a named port, one allowed port is enough: rules are there to close the others. */
@@ -12,11 +12,10 @@ export function isAllowedByPolicy({ from, to, verdicts = [] }: Path): Step {
     return ok(name, `passes port ${portsOf(open)}${first === undefined ? "" : `, and refuses ${portsOf(refused)}`}`);
   }
   if (first === undefined) return untested(name);
-  const steps = first.report.steps.filter(({ verdict }) => verdict === "refused");
+  const step = first.report.steps.find(({ verdict }) => verdict === "refused");
   return bad(name, "WEFT216", {
     what: `network policy refuses connections from ${named(from)} to port ${portsOf(refused)} of ${named(to)}`,
-    evidence: steps.map(({ reason }) => reason),
-    remedy: joinRemedies(steps.flatMap(({ remedy }) => (remedy ? commandLine(remedy.command) : []))),
-    node: steps[0]?.side === "to" ? from.node : to.node,
+    ...explainRefusal(first.report),
+    node: step?.side === "to" ? from.node : to.node,
   });
 }

@@ -4,14 +4,16 @@
 //   all                                               the server, or what all hosts share
 //   all of some hosts, and none of the others         those hosts
 //   some beside others that succeed on their host     those tasks, or a server that fails at times
+
 import { formatHostPort } from "../../../lib/base/ip.ts";
 import { shortName } from "../../../lib/base/task-name.ts";
 import type { CheckReport } from "../../policy/mod.ts";
 import type { CauseCode } from "../causes.ts";
+import { explainRefusal } from "../explanations.ts";
 import { cause } from "../host/check.ts";
 import { isLate } from "../host/name-servers.ts";
 import { bySeverity, type Check, type Finding, type TestedCaller } from "../model.ts";
-import { advise, commandLine, joinRemedies, type Remedy, run } from "../remedy.ts";
+import { advise, joinRemedies, type Remedy, run } from "../remedy.ts";
 import { checksOfCallers, nameCallers } from "./caller-summary.ts";
 import type { Untested } from "./callers.ts";
 import type { Examination } from "./step.ts";
@@ -91,11 +93,9 @@ function findingsOf(tested: readonly Tested[], facts: OutsideFacts): readonly Fi
   const [first] = tested;
 
   if (first !== undefined && refusal !== undefined && tested.every(isClosed)) {
-    const steps = refusal.steps.filter(({ verdict }) => verdict === "refused");
     const refused = cause("WEFT216", "error", {
       what: `network policy refuses connections from ${nameCallers(tested)} to ${formatHostPort(server.host, server.port)}`,
-      evidence: steps.map(({ reason }) => reason),
-      remedy: joinRemedies(steps.flatMap(({ remedy }) => (remedy ? commandLine(remedy.command) : []))),
+      ...explainRefusal(refusal),
     });
     return [{ ...refused, node: first.node }];
   }

@@ -1,5 +1,6 @@
 import { serviceOfTask } from "../../../lib/base/task-name.ts";
 import type { CauseCode } from "../causes.ts";
+import { explainPause } from "../explanations.ts";
 import { withAddressProblems } from "../host/address-causes.ts";
 import type { Check, Finding } from "../model.ts";
 import { advise, run } from "../remedy.ts";
@@ -20,7 +21,7 @@ import {
   usesSamePort,
 } from "./check-tunnel.ts";
 import type { DescribedContainer } from "./responses.ts";
-import { bad, checkOf, type End, named, nameOf, ok, type Path, type Step, untested } from "./step.ts";
+import { bad, calleeOf, checkOf, type End, named, nameOf, ok, type Path, type Step, untested } from "./step.ts";
 
 /** These causes are concluded from a missing reply or record, which packet loss explains as well. */
 export const concludedFromSilence: ReadonlySet<string> = new Set<CauseCode>([
@@ -109,14 +110,7 @@ function connectingEndpoints({ endpoints }: DescribedContainer): DescribedContai
 export function runs(end: End): Step {
   const name = `${nameOf(end)} runs`;
   const { isRunning, isPaused, health, id } = end.container;
-  if (isPaused) {
-    return bad(name, "WEFT603", {
-      what: `${named(end)} is paused`,
-      evidence: [],
-      remedy: advise`on ${end.node}: ${run`docker unpause ${end.container.name}`}`,
-      node: end.node,
-    });
-  }
+  if (isPaused) return bad(name, "WEFT603", { ...explainPause(calleeOf(end)), node: end.node });
   if (!isRunning) {
     const service = serviceOfTask(end.container.name);
     return bad(name, "WEFT603", {

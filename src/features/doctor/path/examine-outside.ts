@@ -1,8 +1,10 @@
 // Tests a call to a server that is no container, from a container or from each task of a service.
+
 import type { Network, Networks } from "../../../core/network/mod.ts";
 import { hasCode, messageOf } from "../../../lib/base/errors.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { CheckReport } from "../../policy/mod.ts";
+import { findRefusal } from "../explanations.ts";
 import { cause } from "../host/check.ts";
 import type { Finding } from "../model.ts";
 import { endedTaskAt } from "../swarm/call-causes.ts";
@@ -91,14 +93,8 @@ async function policyRefusal(
   { policy }: TraceOptions,
 ): Promise<CheckReport | undefined> {
   const target = { protocol: "tcp", port: server.port } as const;
-  try {
-    const terms = [server.host.replace(/\.$/, ""), ...addresses];
-    const reports = await Promise.all(terms.map((to) => policy.check({ from: from.container.id, to, target })));
-    return reports.every(({ verdict }) => verdict === "refused") ? reports[0] : undefined;
-  } catch (error) {
-    if (hasCode(error, "not-found")) return undefined;
-    throw error;
-  }
+  const terms = [server.host.replace(/\.$/, ""), ...addresses];
+  return await findRefusal(policy, { from: from.container.id, terms, target });
 }
 
 /** Without a port no connection can be tried. */
@@ -123,7 +119,7 @@ async function explainAddress(from: End, address: IpAddress, options: OutsideOpt
   const records = { services: await swarm.control().services(), tasks: await swarm.control().tasks() };
   const ended = endedTaskAt(address, { caller, ...records });
   if (ended === undefined) return [hidden];
-  const texts = { what: `nothing answers at ${address}: ${ended.text}`, evidence: [], remedy: ended.remedy };
+  const texts = { what: `nothing answers at ${address}: ${ended.what}`, evidence: [], remedy: ended.remedy };
   return [{ ...cause("WEFT672", "error", texts), node: from.node }];
 }
 

@@ -1,6 +1,7 @@
 import { shortName } from "../../../lib/base/task-name.ts";
 import type { CheckReport } from "../../policy/mod.ts";
 import type { CauseCode } from "../causes.ts";
+import type { Callee } from "../explanations.ts";
 import type { Check, Finding, PathEnd, PathReport } from "../model.ts";
 import { remedyFields, type WithRemedy } from "../remedy.ts";
 import type { LinkEvidence } from "./link-evidence.ts";
@@ -64,6 +65,10 @@ export const warning = (step: Step): Step => ({
 });
 export const nameOf = ({ container }: End) => shortName(container.name);
 export const named = (end: End) => `${nameOf(end)} (${end.node})`;
+
+export function calleeOf(end: End): Callee {
+  return { name: nameOf(end), shown: named(end), node: end.node, container: end.container };
+}
 
 export type Examination = Omit<PathReport, "tookMs">;
 

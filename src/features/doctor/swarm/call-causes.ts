@@ -2,17 +2,23 @@
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import * as z from "zod";
-import { hasCode } from "../../../lib/base/errors.ts";
 import { isLoopback } from "../../../lib/base/ip.ts";
-import { listenEverywhere } from "../../../lib/problems/mod.ts";
 import { DoctorCalls } from "../../../lib/wire/gen/node_doctor_pb.ts";
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { ipField, portField } from "../../../lib/wire/json/fields.ts";
 import { answersOf, type NodeClient, slotName, stateOf, taskName } from "../../../swarm/shared/mod.ts";
 import type { Call, FailingCalls } from "../../traffic/mod.ts";
+import {
+  type Callee,
+  describeListeners,
+  explainMissingListener,
+  explainPause,
+  explainRefusal,
+  findRefusal,
+} from "../explanations.ts";
 import { whyNoTaskRuns } from "../no-running-task.ts";
-import { advise, commandLine, joinRemedies, type Remedy, run } from "../remedy.ts";
+import { advise, type Remedy, run } from "../remedy.ts";
 import { limitsSchema } from "../reports/limits.ts";
 import type { SwarmSources } from "./check.ts";
 
@@ -25,7 +31,7 @@ interface Hint {
 interface CallCause extends Hint {
   readonly kind: "ended-task" | "policy" | "no-task" | "not-listening" | "paused" | "file-limit" | "cpu-limit";
   /** Completes "calls from A to B are refused: …". */
-  readonly text: string;
+  readonly what: string;
 }
 
 export type Explanation = CallCause | (Hint & { readonly kind?: undefined });
@@ -34,13 +40,6 @@ export type Explanation = CallCause | (Hint & { readonly kind?: undefined });
 export interface Records {
   readonly services: readonly Service[];
   readonly tasks: readonly Task[];
-}
-
-/** The task that has got the calls. */
-interface Callee {
-  /** Such as `api.2`. */
-  readonly replica: string;
-  readonly service: string;
 }
 
 const askTimeoutMs = 3000;
@@ -92,37 +91,25 @@ export function endedTaskAt(
   const lastingFix = `let ${caller} look the name up again regularly, or call the virtual IP of ${service}`;
   return {
     kind: "ended-task",
-    text: `that address belonged to ${service}.${slotName(last)} until ${timeOf(changedMs(last))}`,
+    what: `that address belonged to ${service}.${slotName(last)} until ${timeOf(changedMs(last))}`,
     evidence: [],
     remedy: advise`${lastingFix}. For now, restart it: ${restart}`,
   };
 }
 
-/** A rule may allow an outside server by its name or by its address, so both must be refused. */
 async function deniedByPolicy({ from, to, port }: Call, { policy }: SwarmSources): Promise<Explanation | undefined> {
   const terms = to.kind === "outside" ? [to.name, to.replica ?? to.name] : [to.name];
   const target = port === 0 ? ({ protocol: "other" } as const) : ({ protocol: "tcp", port } as const);
-  try {
-    const reports = await Promise.all(terms.map((term) => policy.check({ from: from.name, to: term, target })));
-    if (reports.some(({ verdict }) => verdict !== "refused")) return undefined;
+  const refusal = await findRefusal(policy, { from: from.name, terms, target });
+  if (refusal === undefined) return undefined;
 
-    const steps = reports[0]?.steps.filter(({ verdict }) => verdict === "refused") ?? [];
-    if (port === 0) {
-      const remedy = advise`see what it has denied with: ${run`weft flows ${from.name} --refused`}`;
-      return { evidence: ["the kernel has not kept the port, and network policy denies some or all"], remedy };
-    }
-
-    const commands = joinRemedies(steps.flatMap(({ remedy }) => (remedy ? commandLine(remedy.command) : [])));
-    return {
-      kind: "policy",
-      text: "network policy denies them",
-      evidence: steps.map(({ reason }) => reason),
-      remedy: advise`if they should be allowed: ${commands.text === "" ? "change these rules" : commands}`,
-    };
-  } catch (error) {
-    if (hasCode(error, "not-found")) return undefined;
-    throw error;
+  if (port === 0) {
+    const remedy = advise`see what it has denied with: ${run`weft flows ${from.name} --refused`}`;
+    return { evidence: ["the kernel has not kept the port, and network policy denies some or all"], remedy };
   }
+  const { evidence, remedy: commands } = explainRefusal(refusal);
+  const remedy = advise`if they should be allowed: ${commands.text === "" ? "change these rules" : commands}`;
+  return { kind: "policy", what: "network policy denies them", evidence, remedy };
 }
 
 async function causeAtCallee(
@@ -141,7 +128,7 @@ async function causeAtCallee(
 
   const task = running.find((one) => to.replica === null || taskName(one).startsWith(`${to.replica}.`));
   if (task === undefined) return undefined;
-  const callee = { service: to.name, replica: `${to.name}.${slotName(task)}` };
+  const replica = `${to.name}.${slotName(task)}`;
   const request = { term: taskName(task) };
   const askNode = async <T>(ask: (client: NodeClient<typeof DoctorCalls>, until: AbortSignal) => Promise<T>) =>
     answersOf(
@@ -151,68 +138,58 @@ async function causeAtCallee(
   const [state] = await askNode(async (client, until) => {
     return stateSchema.optional().parse((await client.describe(request, until)).container);
   });
-  if (state?.isPaused === true && symptom !== "refused") {
-    const remedy = advise`on ${to.node ?? "its host"}: ${run`docker unpause ${request.term}`}`;
-    return { kind: "paused", text: `${callee.replica} is paused`, evidence: [], remedy };
-  }
-  if (state?.isRunning !== true) return undefined;
+  if (state === undefined) return undefined;
+  const container = { name: request.term, listeners: state.listeners };
+  const callee = { name: replica, shown: replica, node: to.node ?? "its host", container };
+  if (state.isPaused && symptom !== "refused") return { kind: "paused", ...explainPause(callee) };
+  if (!state.isRunning) return undefined;
 
-  const missing = hasNotOpened ? missingListener(call, callee, state.listeners) : undefined;
+  const missing = hasNotOpened ? missingListener(call, callee) : undefined;
   if (missing?.kind !== undefined || symptom === "refused") return missing;
   const [limits] = await askNode(async (client, until) => limitsSchema.parse(await client.readLimits(request, until)));
-  return (limits && reachedLimit(limits, callee, symptom)) ?? missing;
+  return (limits && reachedLimit(limits, { replica, service: to.name }, symptom)) ?? missing;
 }
 
-function missingListener(
-  { from, port }: Call,
-  { replica, service }: Callee,
-  listeners: z.infer<typeof stateSchema>["listeners"],
-): Explanation | undefined {
-  const found = { kind: "not-listening", evidence: [] } as const;
+/** The counters do not say which of the task's addresses was called, so any but loopback may be right. */
+function missingListener({ from, to, port }: Call, callee: Callee): Explanation | undefined {
+  const { listeners } = callee.container;
+  const kind = "not-listening";
   if (listeners.length === 0) {
-    const remedy = advise`read the log with: ${run`docker service logs --tail 50 ${service}`}`;
-    return { ...found, text: `${replica} listens on no port`, remedy };
+    const remedy = advise`read the log with: ${run`docker service logs --tail 50 ${to.name}`}`;
+    return { kind, what: `${callee.shown} listens on no port`, evidence: [], remedy };
   }
 
   // If the port is unknown, it may be any.
   const atPort = listeners.filter((one) => port === 0 || one.port === port);
-  if (atPort.length > 0 && atPort.every(({ address }) => isLoopback(address))) {
+  if (atPort.every(({ address }) => isLoopback(address))) {
+    const found = explainMissingListener(callee, { address: to.name, port: atPort[0]?.port ?? port });
     return {
+      kind,
       ...found,
-      text: `${replica} listens on port ${portsOf(atPort)} only for itself`,
-      remedy: listenEverywhere,
+      ...(atPort.length === 0 && { remedy: `correct the port in ${from.name}, or in ${to.name}` }),
     };
   }
-
-  const listens = `${replica} listens on ${portsOf(listeners)}`;
-  if (port === 0) {
-    const remedy = `compare that port with the settings of ${from.name}`;
-    return { evidence: [`the kernel has not kept the port that was called; ${listens}`], remedy };
-  }
-  if (atPort.length > 0) return undefined;
-  return { ...found, text: `${listens}, not on ${port}`, remedy: `correct the port in ${from.name}, or in ${service}` };
-}
-
-function portsOf(listeners: readonly { readonly port: number }[]): string {
-  return [...new Set(listeners.map(({ port }) => port))].slice(0, 10).join(", ");
+  if (port !== 0) return undefined;
+  const evidence = ["the kernel has not kept the port that was called", describeListeners(callee)];
+  return { evidence, remedy: `compare that port with the settings of ${from.name}` };
 }
 
 function reachedLimit(
   { maxFiles, throttledShare }: z.infer<typeof limitsSchema>,
-  { replica, service }: Callee,
+  { replica, service }: { readonly replica: string; readonly service: string },
   symptom: FailingCalls["symptom"],
 ): CallCause | undefined {
   if (maxFiles > 0) {
     const raise = run`docker service update --ulimit-add ${`nofile=${4 * maxFiles}`} ${service}`;
     const remedy = advise`unless the program leaks them, raise it with: ${raise}`;
-    return { kind: "file-limit", text: `${replica} is at its limit of ${maxFiles} open files`, evidence: [], remedy };
+    return { kind: "file-limit", what: `${replica} is at its limit of ${maxFiles} open files`, evidence: [], remedy };
   }
 
   // A lack of CPU time delays calls, but does not reset them.
   if (throttledShare < minThrottledShare || symptom === "reset" || symptom === "cut") return undefined;
   return {
     kind: "cpu-limit",
-    text: `${replica} is at its limit of CPU`,
+    what: `${replica} is at its limit of CPU`,
     evidence: [`the kernel has throttled it in ${Math.round(100 * throttledShare)} % of the last second's periods`],
     remedy: advise`add replicas, or raise the limit with: ${run`docker service update --limit-cpu CPUS ${service}`}`,
   };
@@ -223,7 +200,7 @@ export function withoutTask(service: Service, tasks: readonly Task[], nowMs: num
   const name = nameOf(service);
   return {
     kind: "no-task",
-    text: `${name} has no running task, because ${whyNoTaskRuns(service, tasks, nowMs)}`,
+    what: `${name} has no running task, because ${whyNoTaskRuns(service, tasks, nowMs)}`,
     evidence: [],
     remedy: isScaledToZero(service)
       ? advise`start it with: ${run`docker service scale ${name}=1`}`

@@ -99,8 +99,8 @@ function causeOf(failure: FailedLookup, { services, nowMs }: Facts): Cause | und
   // The check of services reports those that should have tasks.
   const wanted = services.find((one) => hint?.kind === "no-task" && nameOf(one) === hint.name);
   if (wanted !== undefined && isScaledToZero(wanted)) {
-    const { text, remedy } = withoutTask(wanted, [], nowMs);
-    return cause("WEFT674", "error", { ...texts, evidence: [text, ...texts.evidence], remedy });
+    const { what, remedy } = withoutTask(wanted, [], nowMs);
+    return cause("WEFT674", "error", { ...texts, evidence: [what, ...texts.evidence], remedy });
   }
 
   const isUnsteady =

@@ -126,7 +126,7 @@ function describe(failing: FailingCalls, fact: Explanation | undefined): SwarmCa
   };
   return {
     ...cause(code, symptom === "lost" ? "warning" : "error", {
-      what: `calls${from} to ${target} ${verb}${fact?.kind === undefined ? placeText(place) : `: ${fact.text}`}`,
+      what: `calls${from} to ${target} ${verb}${fact?.kind === undefined ? placeText(place) : `: ${fact.what}`}`,
       evidence,
       remedy: fact?.remedy ?? remedyFor(failing),
       ...(service?.kind === "service" && { service: service.name }),

@@ -3,6 +3,7 @@ import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { ResponseOf } from "../contract/mod.ts";
 import type { ApiModules } from "../modules.ts";
 import { encryptionResponse } from "./encryption.ts";
+import { firewallJson } from "./firewall.ts";
 
 /**
  * The facts that a maintainer needs to understand a problem. Each field is named here, so that nothing gets in by
@@ -47,7 +48,7 @@ export async function bugReport(modules: ApiModules, signal: AbortSignal) {
       })),
       peers: networks.peers(id),
     })),
-    firewall: await networks.firewall(signal),
+    firewall: firewallJson(await networks.firewall(signal)),
     encryption: encryptionResponse(await networks.encryption(), now.getTime()),
     containers: containers.list().map(({ id, name, state: { kind }, spec, restartCount, health }) => ({
       id,

@@ -110,11 +110,12 @@ test("outages are shown in all views, with their causes", { timeout: 900_000 }, 
     await must(command(["nsenter", `--net=/proc/${pid}/ns/net`, "nft", "-f", "-"], { input: table }));
 
     await t.test("Redis is called on the wrong port", async () => {
-      const wanted = /ERROR: calls from wrong to redis:6380 are refused: redis\.1 listens on 6379, not on 6380/;
+      const wanted =
+        /ERROR: calls from wrong to redis:6380 are refused: nothing listens on port 6380 in redis\.1.*listening in redis\.1: \S+:6379/s;
       for (const words of [[], ["wrong"], ["redis"], ["wrong", "redis"], ["shop"]]) {
         assert.equal((await shows(words, wanted)).code, 1);
       }
-      await shows(["blocking"], /ERROR: calls from blocking to redis.* are refused.*redis\.1 listens on 6379/s);
+      await shows(["blocking"], /ERROR: calls from blocking to redis.* are refused.*listening in redis\.1: \S+:6379/s);
       const ps = await command(["env", `DOCKER_HOST=unix://${lab.host(1).socket}`, ...weftCommand, "ps", "redis"]);
       assert.match(ps.output, /calls from wrong to redis:6380 are refused/);
     });

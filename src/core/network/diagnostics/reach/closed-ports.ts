@@ -5,7 +5,7 @@ import type { PortBinding, SandboxRequest } from "../../model/model.ts";
 import type { BindableAddresses } from "../../portmapping/bindable-addresses.ts";
 import type { PublishedPort } from "./explain.ts";
 
-type ClosedPort = Pick<PublishedPort, "container" | "network" | "target"> &
+type ClosedPort = Pick<PublishedPort, "container" | "service" | "network" | "target"> &
   Omit<PortBinding, "hostAddress"> & { readonly hostRanges: readonly Cidr[] | undefined };
 
 /** A port that this host could not reserve. */

@@ -18,6 +18,8 @@ import type { Reach } from "./reach.ts";
 /** A published port with everything that decides who reaches it. */
 export interface PublishedPort extends PortBinding {
   readonly container: string;
+  /** Set for a port of the mesh. */
+  readonly service?: string;
   readonly network: string;
   readonly bridge: string;
   /** The address of the container to which the port leads; undefined if it has none of this family. */
@@ -82,6 +84,8 @@ export interface PortReport {
   /** The published address, such as `0.0.0.0:8080/tcp`. A closed port has its limit instead: `10.0.7.0/24:8080/tcp`. */
   readonly publish: string;
   readonly container: string;
+  /** Set for a port of the mesh. */
+  readonly service?: string;
   readonly network: string;
   /** The container's address, such as `172.17.0.2:80`. */
   readonly target: string;
@@ -146,6 +150,7 @@ function explainPort(port: PublishedPort, facts: FirewallFacts): PortReport {
   return {
     publish: isRouted ? `routed/${protocol}` : formatPublished(port),
     container,
+    ...(port.service !== undefined && { service: port.service }),
     network,
     target: where,
     reach:

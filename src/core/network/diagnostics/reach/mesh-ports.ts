@@ -27,7 +27,7 @@ export function meshPorts(mesh: Pick<NodeMesh, "ports">, stateOf: HostPorts["sta
       const target = family === 4 || ipv6 === "direct" ? sandbox[family] : undefined;
       const remark = family === 6 ? notDirect[ipv6] : undefined;
       const relays = { isRelayed: isRelayed && target === undefined, isLoopbackRelayed: isRelayed };
-      return { ...binding, ...common, container: `service ${service.name}`, target, isReserved, ...relays, remark };
+      return { ...binding, ...common, ...ownerOf(service), target, isReserved, ...relays, remark };
     }),
   );
   const closed = ({ port, service, hostRanges }: Pick<PublishedMeshPort, "port" | "service" | "hostRanges">) => ({
@@ -35,7 +35,7 @@ export function meshPorts(mesh: Pick<NodeMesh, "ports">, stateOf: HostPorts["sta
     containerPort: port.publishedPort,
     hostPort: port.publishedPort,
     hostRanges,
-    container: `service ${service.name}`,
+    ...ownerOf(service),
     network,
     target: sandbox[4],
   });
@@ -44,4 +44,8 @@ export function meshPorts(mesh: Pick<NodeMesh, "ports">, stateOf: HostPorts["sta
     ...published.filter(({ bindings }) => bindings.length === 0).map((one) => portWithoutAddress(closed(one))),
     ...refused.map((one) => refusedPort(closed(one), one.reason)),
   ];
+}
+
+function ownerOf({ name }: PublishedMeshPort["service"]): Pick<PublishedPort, "container" | "service"> {
+  return { container: `service ${name}`, service: name };
 }
