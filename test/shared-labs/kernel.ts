@@ -1,4 +1,4 @@
-// What the kernel has for a lab, as lines that stay the same as long as nothing is added or removed.
+// Describes what the kernel has for a lab, as lines that stay the same as long as nothing is added or removed.
 import { globSync } from "node:fs";
 import { basename } from "node:path";
 import { mountsBelow } from "../../src/clients/host/mod.ts";

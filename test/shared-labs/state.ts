@@ -15,7 +15,7 @@ export interface LabState {
   /** weftd's pid, the API's objects, their stored records, and containerd's tasks. */
   readonly records: readonly string[];
   readonly kernel: readonly string[];
-  /** What no removal of objects undoes: the specs of the swarm and its nodes, the records of features, and IP forwarding. */
+  /** No removal of objects undoes these: the specs of the swarm and its nodes, features' records, and IP forwarding. */
   readonly settings: readonly string[];
 }
 
