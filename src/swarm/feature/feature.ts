@@ -8,7 +8,7 @@ import type { TaskEngine } from "../node/mod.ts";
 import type { NodeService, RecordKind, SwarmFeature } from "../shared/mod.ts";
 import type { FeatureHost, HostModules, NetworkModules, RouteModules, ServedModules } from "./modules.ts";
 
-/** What a feature adds to this is closed when weftd stops, before the modules that the feature has got. */
+/** weftd closes the resources in this stack when it stops, before the modules that the feature has got. */
 type Stack = Pick<AsyncDisposableStack, "use">;
 
 /**
@@ -59,7 +59,7 @@ export interface Feature<Own = object, Earlier = object> {
   admitContainer?(container: NewContainer, modules: RouteModules & Own): Promise<AfterCreation>;
   /** The warnings in the response to a service's creation or update. */
   serviceWarnings?(change: ServiceChange, modules: RouteModules & Own, signal: AbortSignal): Promise<readonly string[]>;
-  /** What will happen during an update, for the plan of `weft deploy`. */
+  /** Predicts the course of an update, for the plan of `weft deploy`. */
   forecastUpdate?(spec: ServiceSpec, tasks: readonly Task[]): readonly { readonly text: string }[];
   /** The same rule as the hook of the swarm, for the clients that wait for an update. */
   isOutdated?(service: Service, node: Node | undefined, task: Task): boolean;

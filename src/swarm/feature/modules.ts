@@ -1,4 +1,4 @@
-// What features get, from the first step of weftd's start to the last.
+// The modules that features get, from the first step of weftd's start to the last.
 import type { ClusterStore } from "../../core/cluster-store/mod.ts";
 import type * as engine from "../../core/engine/mod.ts";
 import type { HostKernel } from "../../core/kernel/mod.ts";
