@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { weftdIn } from "../src/lib/base/weftd-process.ts";
 import type { SwarmBackupsStatus } from "../src/server/api/mod.ts";
 import { formSwarm } from "../test/support/app-image.ts";
-import { enableBackups, openLabStorage, type Storage, weftWith } from "../test/support/backup-storage.ts";
+import { enableBackupsAtFullCost, openLabStorage, type Storage, weftWith } from "../test/support/backup-storage.ts";
 import { command, eventually, succeeds, type TestLab, withLab } from "../test/support/lab.ts";
 import { median } from "./figures.ts";
 import { timed } from "./measure.ts";
@@ -31,7 +31,7 @@ const changes = [
 await withLab("wswbackup", 2, async (lab) => {
   await formSwarm(lab);
   await using storage = await openLabStorage("s3", lab);
-  await enableBackups(lab, storage, "--every=24h");
+  await enableBackupsAtFullCost(lab, storage, "--every=24h");
   const takePeaks = () => [2, 1].map((host) => takePeakMiB(weftdIn(lab.host(host).pidFile) ?? 0).toFixed(0));
   console.log("| MB | files | Weft, s | restic, s | ratio | weftd's peak on the volume's node, leader, MiB |");
   console.log("|---|---|---|---|---|---|");

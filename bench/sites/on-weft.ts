@@ -4,7 +4,7 @@ import { weftdIn } from "../../src/lib/base/weftd-process.ts";
 import { runScenario, type Stage } from "../../test/sites/scenario.ts";
 import { routeLabels, serving } from "../../test/sites/sites.ts";
 import { Visitors } from "../../test/sites/visitors.ts";
-import { enableBackups, openLabStorage } from "../../test/support/backup-storage.ts";
+import { enableBackupsAtFullCost, openLabStorage } from "../../test/support/backup-storage.ts";
 import { healthcheck, openProject } from "../../test/support/deploy.ts";
 import { weft } from "../../test/support/http-routing.ts";
 import { succeeds, type TestLab, withLab } from "../../test/support/lab.ts";
@@ -31,7 +31,7 @@ export async function onWeft({ sites, managers, kernel, print }: Run): Promise<T
     await using storage = await openLabStorage("rest", lab);
     await weft(lab, 1, "http", "enable");
     await weft(lab, 1, "notify", "add", receiver.origin);
-    await enableBackups(lab, storage);
+    await enableBackupsAtFullCost(lab, storage);
     const visitors = new Visitors(lab, kernel);
     let usage = beginUsage(lab);
     let amongFewMs = Number.NaN;

@@ -1,4 +1,5 @@
 // Real servers for the repositories of `weft backups`: OpenSSH for SFTP, and rclone for S3 and restic's REST protocol.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
@@ -6,6 +7,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { cacheDirectory } from "../../src/lib/base/installation.ts";
+import { addCheapKeys } from "./cheap-keys.ts";
 import { weft } from "./doctor.ts";
 import { command, eventually, type Result, succeeds, type TestLab } from "./lab.ts";
 import { prepareSshd } from "./sshd.ts";
@@ -27,6 +29,8 @@ export interface Storage extends AsyncDisposable {
   start(access?: "read-only"): Promise<void>;
   /** With `SIGSTOP`, the server accepts connections and never responds. */
   signal(name: "SIGSTOP" | "SIGCONT"): void;
+  /** Lets restic open the repositories of the swarm with this password at little cost (cheap-keys.ts). */
+  addCheapKeys(password: string): void;
 }
 
 const s3Server = `${cacheDirectory}/tools/s3-server/bin/rclone`;
@@ -62,16 +66,20 @@ export async function openStorage(
     );
   };
   await start();
+  const directory = join(root, "bucket/shop");
+  const keyWriters = new AsyncDisposableStack();
   return {
     ...access,
-    directory: join(root, "bucket/shop"),
+    directory,
     secret,
     scratch,
     start,
     stop,
     signal: (name) => void server?.kill(name),
+    addCheapKeys: (password) => void keyWriters.use(addCheapKeys(directory, password)),
     async [Symbol.asyncDispose]() {
       await stop();
+      await keyWriters.disposeAsync();
       await rm(scratch, { recursive: true, force: true });
     },
   };
@@ -84,7 +92,8 @@ async function accessOf(
   const served = ["--addr", endpoint, "--config=/dev/null", "--cache-dir", join(scratch, "cache"), root];
   if (kind === "s3") {
     return {
-      words: [s3Server, "serve", "s3", "--auth-key", `keyid,${secret}`, ...served],
+      // With a longer time, the server would not list the keys that are added behind its back.
+      words: [s3Server, "serve", "s3", "--dir-cache-time=1s", "--auth-key", `keyid,${secret}`, ...served],
       location: `s3:http://${endpoint}/bucket/shop`,
       variables: ["AWS_ACCESS_KEY_ID=keyid", `AWS_SECRET_ACCESS_KEY=${secret}`],
       options: [],
@@ -128,6 +137,17 @@ export function weftWith(
 
 /** Enables backups on the lab's first host. @returns the path of a file with the password. */
 export async function enableBackups(lab: TestLab, storage: Storage, ...options: readonly string[]): Promise<string> {
+  const path = await enableBackupsAtFullCost(lab, storage, ...options);
+  storage.addCheapKeys((await readFile(path, "utf8")).trim());
+  return path;
+}
+
+/** Like `enableBackups` with only restic's own keys, for benchmarks. */
+export async function enableBackupsAtFullCost(
+  lab: TestLab,
+  storage: Storage,
+  ...options: readonly string[]
+): Promise<string> {
   const words = ["backups", "enable", storage.location, ...storage.options, ...options];
   const output = await succeeds("weft backups enable", () => weftWith(storage, lab.host(1), ...words));
   const path = join(storage.scratch, "password");
