@@ -34,7 +34,7 @@ const insertion = (row: number) => `create table if not exists rows(n); insert i
 const limit = ["--timeout", "30s"];
 
 /** A swarm that has not changed for so long has noticed the last step. */
-const restMs = 700;
+const restMs = 1200;
 
 const nodeList = z.array(
   z.object({ Description: z.object({ Hostname: z.string() }).partial(), Status: z.object({ State: z.string() }) }),
