@@ -11,7 +11,7 @@ test("each variable that changes a test is a part of the source", () => {
   const read = globSync(`${home}/test/**/*.ts`).flatMap(
     (path) => readFileSync(path, "utf8").match(/(?<=process\.env\[")\w+(?="\](?! = ))/g) ?? [],
   );
-  assert.ok(read.includes("RELEASES"));
+  assert.ok(read.includes("FULL_LINE_S"));
   assert.deepEqual(
     read.filter((name) => !testVariables.test(name) && !otherVariables.test(name)),
     [],
