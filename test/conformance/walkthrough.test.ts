@@ -14,7 +14,7 @@ test("the walkthrough", { skip }, (t) => withLab("wtest", 3, (lab) => walk(t, la
 test("overlays, services and the mesh work in a swarm without features", { skip }, async (t) => {
   process.env["WEFT_WITHOUT"] = "features";
   t.after(() => delete process.env["WEFT_WITHOUT"]);
-  await withLab("wtest", 2, async (lab) => {
+  await withLab("wbare", 2, async (lab) => {
     await formSwarm(lab);
     await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
     const create = ["service", "create", "--detach", "--no-resolve-image", "--stop-signal", "KILL"];
