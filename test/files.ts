@@ -31,6 +31,7 @@ export const firstTier: readonly string[] = [
   "integration/core/network/drivers/bridge/connectivity",
   "integration/core/network/histories-sample",
   "integration/core/network/drivers/overlay/encryption/fails-closed",
+  "integration/server/daemon/without-features",
   "integration/lib/store/no-keys-on-disk",
 ];
 
