@@ -1,11 +1,11 @@
-// Follows the recipe for fail2ban in docs/firewall.md, on two nodes that serve the shop.
+// Follows the recipe for fail2ban in docs/fail2ban.md, on two nodes that serve the shop.
 import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
 import type { BootedHost } from "../support/booted-host.ts";
 import { eventually } from "../support/lab.ts";
 import { codeBlockWith } from "./manual.ts";
 
-const page = "docs/firewall.md";
+const page = "docs/fail2ban.md";
 const [scanner, ipv6Scanner] = ["10.77.0.200", "2001:db8::200"];
 
 interface Hosts {

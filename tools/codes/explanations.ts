@@ -547,7 +547,7 @@ export const explanations: Readonly<Record<CauseCode, Explanation>> = {
     cure: "Connect both to one network.",
   },
   WEFT610: {
-    measured: "A service runs fewer tasks than it should, after a failure or for longer than a start may take.",
+    measured: "A service runs fewer tasks than it should, after a failure or for longer than a start may take: 15 s beyond the task's `start_period`.",
     causes: "A crash, an image that cannot be pulled, or no node that fits. The finding quotes the task's error.",
     cure: "Read `docker service ps --no-trunc` and `docker service logs`.",
   },
@@ -804,7 +804,7 @@ export const explanations: Readonly<Record<CauseCode, Explanation>> = {
   },
   WEFT908: {
     measured: "The host's data path address is public, an overlay is not encrypted, and there are no tunnels.",
-    causes: "The swarm began at another address or with an older release, its tunnels were declined, or its first host could not make them.",
+    causes: "The swarm was created without tunnels, they were switched off, or its first host could not make them.",
     cure: "Run `weft underlay enable`.",
   },
   WEFT920: {

@@ -1,6 +1,6 @@
 /**
  * Writes a host's state into one file and restores it: the store with the swarm, containers and their changed files,
- * images and volumes. The format is described in docs/backup.md. A restore prepares everything
+ * images and volumes. The format is described in docs/protocols/backup.md. A restore prepares everything
  * beside this host's own state. The next start of weftd puts it in place before it opens anything.
  */
 export type { Backups } from "./backups.ts";
