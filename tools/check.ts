@@ -15,6 +15,7 @@ import { findContentsProblems } from "./checks/manual-contents.ts";
 import { findDroppedFields } from "./checks/message-fields.ts";
 import { findUncheckedKeys } from "./checks/record-keys.ts";
 import { findInheritingPrograms } from "./checks/started-programs.ts";
+import { findTranslationProblems } from "./checks/translation.ts";
 import { findTypeErrors, openCompiler } from "./checks/types.ts";
 import { projectFiles } from "./git.ts";
 import { findManualProblems } from "./manual.ts";
@@ -122,6 +123,7 @@ const checks: readonly Check[] = [
   { name: "folders of tests", run: () => findMisplacedTests(home) },
   { name: "manual", run: () => findManualProblems(files) },
   { name: "contents of the manual", run: () => findContentsProblems(`${home}docs`) },
+  { name: "commands of the translation", run: () => findTranslationProblems(home) },
   { name: "commands in texts", run: () => findInvalidCommands(home, compiler.project, files) },
   { name: "comments", run: comments },
   { name: "lockfiles", run: lockfiles },
