@@ -52,6 +52,6 @@ function keepBraces({ renderer: { rules } }: Markdown): void {
 
 /** Only the user's manual is searched, without the pages for Weft's developers. */
 function renderForSearch(source: string, page: { readonly relativePath: string }, markdown: Markdown): string {
-  const isForUsers = /^(index\.md|docs\/(?!decisions\/|protocols\/|reference\/|openapi))/.test(page.relativePath);
+  const isForUsers = /^(index\.md|docs\/(?!decisions\/|protocols\/|openapi))/.test(page.relativePath);
   return isForUsers ? markdown.render(source, page) : "";
 }
