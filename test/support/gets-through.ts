@@ -14,11 +14,13 @@ const curlFailures = {
   resetWhileReceiving: 56,
 } as const;
 
+type Outcome = Pick<Result, "code" | "output">;
+
 const wasStopped = {
   curl: ({ code }) => Object.values<number>(curlFailures).includes(code),
   // The messages are those of busybox and of iputils.
   ping: ({ output }) => /, 0 (packets )?received|ping: (sendto|sendmsg|connect): /.test(output),
-} satisfies Record<string, (result: Result) => boolean>;
+} satisfies Record<string, (result: Outcome) => boolean>;
 
 /**
  * Whether a probe was answered. A test that expects `false` also shows a path on which the same probe gives `true`.
@@ -26,7 +28,11 @@ const wasStopped = {
  * @throws if the probe has not come as far as the network, for example because its container is missing.
  */
 export async function getsThrough(program: keyof typeof wasStopped, probe: Promise<Result>): Promise<boolean> {
-  const result = await probe;
+  return hasGotThrough(program, await probe);
+}
+
+/** Like `getsThrough`, for a probe that has ended. */
+export function hasGotThrough(program: keyof typeof wasStopped, result: Outcome): boolean {
   if (result.code === 0) return true;
   if (wasStopped[program](result)) return false;
   throw new Error(

@@ -24,7 +24,7 @@ export const firewalld: Neighbour = {
     fromOutside("closes the host's ports", "get $server:8080 && is_blocked $server:2222"),
     fromOutside("forwards a port of its own", "get $server:8090"),
     fromOutside("blocks a visitor by a direct rule", "admits_only $visitor 203.0.113.40 $server:8080"),
-    onServer("applies a policy for the zone docker", "inside web 10.77.0.201 && ! inside web 10.77.0.202"),
+    onServer("applies a policy for the zone docker", "inside web 10.77.0.201 && is_blocked_inside web 10.77.0.202"),
     onServer("lets containers reach the host", "inside web $server:2222 && inside plain $server:2222"),
   ],
 };

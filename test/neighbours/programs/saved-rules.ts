@@ -28,7 +28,10 @@ export const savedRules: Neighbour = {
     fromOutside("INPUT closes the host's ports", "get $server:8080 && is_blocked $server:2222"),
     fromOutside("DOCKER-USER blocks a client", "admits_only $gateway 10.77.0.201 $server:8080"),
     fromOutside("DOCKER-USER opens a port to one client", "admits_only 10.77.0.202 $gateway $server:8081"),
-    onServer("DOCKER-USER keeps docker0 from an address", "inside plain $gateway && ! inside plain 10.77.0.202"),
+    onServer(
+      "DOCKER-USER keeps docker0 from an address",
+      "inside plain $gateway && is_blocked_inside plain 10.77.0.202",
+    ),
     fromOutside("FORWARD blocks a client", "admits_only $gateway 10.77.0.204 $server:8080"),
     onServer("SNAT gives containers a second address", "prints 10.77.0.1$number inside web $gateway"),
     fromOutside("REDIRECT overrides a published port", "prints host get --interface 10.77.0.205 $server:8080"),

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toolboxArchive } from "../../../../src/clients/lab/mod.ts";
+import { getsThrough } from "../../../support/gets-through.ts";
 import { eventually } from "../../../support/lab.ts";
 import { ufwIn } from "../../../support/ufw.ts";
 import { addClient, dockerTools, startDockerd, WholeHost } from "../../../support/whole-host.ts";
@@ -19,8 +20,8 @@ async function prepare(host: WholeHost, settings: object) {
   await sh(`docker import ${await toolboxArchive()} toolbox
     docker run -d -p 8080:80 -p 8081:80 -p 127.0.0.1:8082:80 ${server}`);
 
-  const isOpen = async (port: number) =>
-    (await host.run(`nsenter --net=/run/netns/client curl -s -m 2 http://198.51.100.1:${port}/`)).code === 0;
+  const isOpen = (port: number) =>
+    getsThrough("curl", host.run(`nsenter --net=/run/netns/client curl -s -m 2 http://198.51.100.1:${port}/`));
   return {
     sh,
     configure,

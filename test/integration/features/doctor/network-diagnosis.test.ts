@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import { plugIn, withDockerd } from "../../../support/dockerd.ts";
 import { between, blames, found, must, onTheWire, reported, weft } from "../../../support/doctor.ts";
+import { assertRefused } from "../../../support/edge.ts";
 import { command, eventually, type TestLab, withLab } from "../../../support/lab.ts";
 
 const image = "toolbox:latest";
@@ -62,7 +63,7 @@ async function onHosts(t: TestContext, lab: TestLab): Promise<void> {
     const vni = /vxlanid_list":"(\d+)/.exec(options)?.[1] ?? "";
     await inHost(1, "ip", "link", "add", "other0", "type", "vxlan", "id", vni, "dstport", "4789", "dev", "eth0");
     assert.deepEqual(await found(lab, 1), ["WEFT210"]);
-    assert.notEqual((await lab.docker(1, "run", "--rm", "--network", "wool", image, "true")).code, 0);
+    await assertRefused(lab.docker(1, "run", "--rm", "--network", "wool", image, "true"), /Error response from daemon/);
     assert.match(await reported(lab, 1, "WEFT210"), /"wool" .* tunnel other0 .*\n.*\n.*ip link del other0/);
     await inHost(1, "ip", "link", "del", "other0");
     await lab.ok(1, "run", "--rm", "--network", "wool", image, "true");

@@ -71,7 +71,7 @@ test("containers outlive weftd", async (t) => {
       await eventually("all three have ended", async () => !running.some(existsSync));
       await start(lab);
       assert.equal(await lab.ok(1, "inspect", "-f", "{{.State.Status}} {{.State.ExitCode}}", "ends"), "exited 5");
-      assert.equal((await lab.docker(1, "inspect", "goes")).code, 1);
+      assert.match((await lab.docker(1, "inspect", "goes")).stderr, /no such object/i);
       assert.equal(await lab.ok(1, "volume", "ls", "-q"), "");
       await eventually("it runs again", async () => (await lab.ok(1, "ps", "-q", "--filter", "name=returns")) !== "");
       await lab.ok(1, "rm", "-f", "ends", "returns");

@@ -171,7 +171,7 @@ async function goOn(t: import("node:test").TestContext, lab: TestLab, manager: D
     await manager.start();
     await allReady(manager.ok, 3);
     await runs(manager.ok, "own", 1);
-    assert.equal((await manager.docker("service", "inspect", "late")).code, 1);
+    assert.match((await manager.docker("service", "inspect", "late")).output, /no such service/i);
     await eventually("tasks that dockerd does not know are gone", async () => {
       const left = await Promise.all(workers.map(({ ok }) => ok("ps", "-q", "--filter", "name=late")));
       return left.every((ids) => ids === "");

@@ -146,9 +146,10 @@ RUN --mount=type=cache,target=/cache,id=woven ls /cache && rm /cache/new
     assert.match(await refuses(`${stage}COPY --from=one /link/file /x\n`), /file does not exist/);
     const written = `FROM toolbox\nRUN --mount=target=/c,rw ln -s ${outside} /c/later\n`;
     assert.match(await refuses(`${written}RUN --mount=source=later,target=/x cat /x/file\n`), missing);
-    await refuses(`FROM toolbox\nRUN --mount=type=cache,id=../../..${outside},target=/x cat /x/file\n`);
+    const cached = `FROM toolbox\nRUN --mount=type=cache,id=../../..${outside},target=/x cat /x/file\n`;
+    assert.match(await refuses(cached), /cat \/x\/file/);
     const linked = `FROM toolbox\nRUN ln -s ${outside} /out\nCOPY files/kept /out/\nRUN cat /out/file\n`;
-    await refuses(linked);
+    assert.match(await refuses(linked), /COPY files\/kept/);
   });
 
   await t.test("compose builds what it starts", async () => {

@@ -1,6 +1,7 @@
 // Kills weftd in the middle of `docker stop`, `kill` and `restart`. The next weftd must complete them.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { weftdIn } from "../../../../../src/lib/base/weftd-process.ts";
 import { eventually, restart, withLab } from "../../../../support/lab.ts";
 
 /** Exits with 0 at SIGTERM, so that the policy `on-failure` does not start it again. */
@@ -22,6 +23,7 @@ test("a stop or restart that weftd's death interrupts is completed", async (t) =
     const interrupt = async (point: string, ...command: readonly string[]) => {
       await restart(lab, 1, { environment: { WEFT_CRASH_AFTER: point } });
       assert.notEqual((await lab.docker(1, ...command)).code, 0, "weftd died before it replied");
+      await eventually(`weftd has died at ${point}`, () => weftdIn(lab.host(1).pidFile) === undefined);
       await restart(lab, 1);
     };
 

@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startHost } from "../../../../../src/clients/lab/mod.ts";
+import { assertRefused } from "../../../../support/edge.ts";
 import { command, eventually, type TestLab, withLab } from "../../../../support/lab.ts";
 
 async function stateOf(lab: TestLab, name: string): Promise<string> {
@@ -114,13 +115,13 @@ test("restart policies", async (t) => {
       await lab.ok(1, "stop", "-t", "0", "owner");
       process.kill(Number(await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", "wanted")), "SIGKILL");
       await reaches(lab, "wanted", /^restarting true [2-9]/);
-      assert.equal((await lab.docker(1, "start", "wanted")).code, 1);
+      await assertRefused(lab.docker(1, "start", "wanted"), /non running container/);
       await lab.ok(1, "start", "owner");
       await reaches(lab, "wanted", /^running/);
 
       // A restart that fails is no stop by the user.
       await lab.ok(1, "stop", "-t", "0", "owner");
-      assert.equal((await lab.docker(1, "restart", "-t", "0", "wanted")).code, 1);
+      await assertRefused(lab.docker(1, "restart", "-t", "0", "wanted"), /non running container/);
       await lab.ok(1, "start", "owner");
       await crash(lab);
       await startHost(lab.host(1), () => {}, {});

@@ -5,6 +5,7 @@ import { removeForwardRules } from "../../../../../src/core/network/mod.ts";
 import { testSpec } from "../../../../../src/core/network/testing/records.ts";
 import { parseCidr, parseIp } from "../../../../../src/lib/base/ip.ts";
 import { silentLog } from "../../../../../src/lib/base/log.ts";
+import { hasGotThrough } from "../../../../support/gets-through.ts";
 import { eventually } from "../../../../support/lab.ts";
 import {
   hostIp,
@@ -132,7 +133,8 @@ const gone =
  */
 function answers(inside: readonly string[], to: string, tries: number): boolean {
   for (let i = 0; i < tries; i++) {
-    if (spawnSync("env", [...inside, "ping", "-c1", "-W1", to]).status === 0) return true;
+    const { status, stdout, stderr } = spawnSync("env", [...inside, "ping", "-c1", "-W1", to], { encoding: "utf8" });
+    if (hasGotThrough("ping", { code: status ?? -1, output: stdout + stderr })) return true;
   }
   return false;
 }

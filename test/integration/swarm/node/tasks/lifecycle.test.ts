@@ -178,6 +178,7 @@ test("tasks of services", async (t) => {
         ["lamed", "Rejected", /function "sprintf" not defined/, "--hostname", '{{sprintf "x"}}', image],
         ["noimage", "Rejected", /No such image: localhost:1\/none:latest: .*refused/, "localhost:1/none:latest"],
       ] as const;
+      const refused = new Set<string>();
       for (const [name, , , ...words] of rows) {
         const result = await lab.docker(
           1,
@@ -192,10 +193,12 @@ test("tasks of services", async (t) => {
         );
         // Mistakes that can be found without a node may be refused at once.
         if (name !== "lamed") assert.equal(result.code, 0, result.output);
-        if (result.code !== 0) assert.match(result.output, /sprintf/);
+        if (result.code === 0) continue;
+        assert.match(result.output, /sprintf/);
+        refused.add(name);
       }
       for (const [name, state, why] of rows) {
-        if ((await lab.docker(1, "service", "inspect", name)).code !== 0) continue;
+        if (refused.has(name)) continue;
         assert.match((await taskIn(lab, name, state)).error, why);
         await lab.ok(1, "service", "rm", name);
       }

@@ -55,7 +55,9 @@ async function openInternet(router: string): Promise<AsyncDisposable> {
 
 /** Without a route, a program does not wait before it tries IPv4. */
 async function hasRoute(namespace: string): Promise<boolean> {
-  return (await inNamespace(namespace, "ip", "-6", "route", "get", "2001:db8:5::1")).code === 0;
+  const { code, stderr } = await inNamespace(namespace, "ip", "-6", "route", "get", "2001:db8:5::1");
+  if (code !== 0) assert.match(stderr, /^RTNETLINK answers: /);
+  return code === 0;
 }
 
 test("IPv6 from an overlay to the outside", { timeout: 600_000 }, async (t) => {
