@@ -111,7 +111,8 @@ function differenceOf(found: readonly string[] = [], expected: readonly string[]
 }
 
 test("a container's network follows from its endpoints, whatever its history", async () => {
-  for (const seed of seedsOf({ sample: 8, round: 200 })) await runHistory(seed);
+  // In the further seeds, a container has lost its last network with a name server.
+  for (const seed of seedsOf({ sample: 8, round: 200, found: [9, 11] })) await runHistory(seed);
 });
 
 test("a container cannot be on two networks that begin with the same addresses, however it comes to them", async () => {
