@@ -204,7 +204,7 @@ const fillDisk: Step = {
   },
 };
 
-const deleteAll: Step = {
+export const deleteAll: Step = {
   name: "delete the directory, and begin anew",
   async run(engine) {
     await engine.host.ok(`${stopInPlainDirectory}; rm -rf ${root}; ${start}`);

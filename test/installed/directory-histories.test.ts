@@ -7,6 +7,7 @@ import { searchOf } from "../../src/lib/base/testing-search.ts";
 import { addDisk } from "../directory-histories/disks.ts";
 import { Engine } from "../directory-histories/engine.ts";
 import {
+  deleteAll,
   finishTakeOver,
   gatherOnOneDisk,
   generateBackups,
@@ -199,7 +200,10 @@ const remaining: Step[] = [];
 /** No kind of step comes again before all others have come. */
 function dealSteps(): readonly Step[] {
   while (remaining.length < count) remaining.push(...shuffled(generateSteps(random), random));
-  return remaining.splice(0, count);
+  const steps = remaining.splice(0, count);
+
+  // The deletion comes last, because it leaves nothing that an earlier release or Docker has stored.
+  return steps.toSorted((one, other) => Number(one === deleteAll) - Number(other === deleteAll));
 }
 
 for (const [name, { packages, prepare, firstSteps = [] }] of Object.entries(beginnings)) {
