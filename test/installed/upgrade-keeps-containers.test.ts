@@ -1,6 +1,7 @@
 // An upgrade stops the old weftd by a signal, and a race there shows only in some of the tries. So the package's script
 // stops the previous release many times: a drop-in makes the successor the old program again, until the last round.
-// The cases of this search are those rounds. For every ten, it also stops an older release: with a client, and without.
+// The cases of this search are those rounds. Older releases are stopped twice: with a client, and without. Those that no
+// other file upgrades always are, and one more for every ten cases.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom, shuffled } from "../../src/lib/base/random.ts";
@@ -9,6 +10,7 @@ import { BootedHosts, enginePackages } from "../support/booted-host.ts";
 import {
   currentPackage,
   importToolbox,
+  install,
   installWithDpkg,
   previousCommit,
   releasedPackage,
@@ -21,16 +23,18 @@ const containers = `${docker} inspect -f '{{.State.Pid}} {{.State.StartedAt}}' p
 const mainPid = "$(systemctl show -P MainPID weftd)";
 
 const { seed, count } = searchOf({ sample: 6, round: 20 });
-const older = shuffled(releases, seededRandom(seed)).filter((release) => release !== previousCommit);
+/** No other file upgrades the releases 0.3.0 to 0.6.0. */
+const always = [previousCommit, ...releases.slice(2, 6)] as const;
+const others = shuffled(releases, seededRandom(seed)).filter((release) => !always.includes(release));
 
-for (const release of [previousCommit, ...older.slice(0, Math.floor(count / 10))] as const) {
+for (const release of [...always, ...others.slice(0, Math.floor(count / 10))]) {
   const rounds = release === previousCommit ? Math.max(count, 2) : 2;
 
   test(`${rounds} upgrades from ${release} stop no container`, async () => {
     await using hosts = await BootedHosts.open(`upgrade-${release}`);
     const [released, current] = [await releasedPackage(release), await currentPackage()];
     const host = await hosts.boot("one", "trixie", enginePackages);
-    await installWithDpkg(host, released);
+    await install(host, released, "--no-install-recommends");
     await importToolbox(host, docker);
     await host.ok(`${docker} run -d --name plain toolbox; ${docker} run -d --rm --name once -v /data toolbox
       ${docker} exec once touch /data/rows; cp -al /usr/lib/weft /opt/old`);
