@@ -117,7 +117,8 @@ export function chooseTests(home: string, words: readonly string[]): Selection |
  */
 export function chooseSearches(home: string, words: readonly string[]): readonly Part[] | string {
   const seeded = dependentsOf(readImports(home), ["src/lib/base/testing-search.ts"]);
-  const searches = allFiles(home).filter((file) => seeded.has(file) && !isEmulated(file));
+  // The runner's own tests only quote that import.
+  const searches = allFiles(home).filter((file) => seeded.has(file) && !isEmulated(file) && !file.startsWith("tools/"));
   const unknown = words.find((word) => !searches.some((file) => file.includes(word)));
   if (unknown !== undefined) return `no search has "${unknown}" in its path. The searches are:\n${searches.join("\n")}`;
   return searches

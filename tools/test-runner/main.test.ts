@@ -51,7 +51,7 @@ function openRepository(bodies: Readonly<Record<string, string>>) {
     return { status, stdout, finished: stdout.match(/(?<=^(ok|failed) +)\S+(?=: \d+ of)/gm) ?? [] };
   };
   const run = (words: string, more = {}) => start("main.ts", words, more);
-  const search = (words: string) => start("search.ts", words);
+  const search = (words: string, more = {}) => start("search.ts", words, more);
   const runAtTerminal = (words: string) => {
     const script = `${process.execPath} tools/test-runner/main.ts ${words}`;
     return spawnSync("script", ["--quiet", "--command", script, "/dev/null"], { cwd, env, encoding: "utf8" }).stdout;
@@ -143,6 +143,24 @@ test("a search gives new seeds to the generated tests, and says how to repeat a 
   assert.match(stdout, /\n5 passed, 1 failed, 0 skipped\n$/);
   assert.equal(status, 1);
   assert.match(repository.search("b.test").stdout, /no search has "b.test" in its path/);
+});
+
+test("a search that cannot run finds nothing, and is no success", needsProgram("git"), () => {
+  using repository = openRepository({ [b]: "" });
+  const search = `
+    import test from "node:test";
+    import "../../src/lib/base/testing-search.ts";
+    test("without its program", { skip: true });`;
+  writeFileSync(`${repository.cwd}/${a}`, search);
+
+  const skipped = repository.search("--minutes 5");
+  assert.match(skipped.stdout, /\n0 passed, 0 failed, 1 skipped\n$/);
+  assert.equal(skipped.status, 1);
+
+  const withoutLab = repository.search("--minutes 5", { WEFT_LAB_PROBLEM: "use sudo" });
+  assert.match(withoutLab.stdout, /^== the searches with hosts are left out: use sudo$/m);
+  assert.match(withoutLab.stdout, /\n0 passed, 0 failed, 0 skipped\n$/);
+  assert.equal(withoutLab.status, 1);
 });
 
 test(

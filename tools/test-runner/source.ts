@@ -22,8 +22,7 @@ export interface Source {
   readonly commit: string;
 }
 
-export const testVariables =
-  /^(WEFTD?_(?!LAB|DEBIAN_MIRROR)|SHOP_|(CASES|ENTRIES|FAULT|FULL_LINE_S|HISTORIES|MINUTES|PUSHES|RELEASES|RESTARTS|ROUNDS|RUNS|SEEDS?|UPDATES)$)/;
+export const testVariables = /^(WEFTD?_(?!LAB|DEBIAN_MIRROR)|SHOP_|(CASES|ENTRIES|FAULT|FULL_LINE_S|SEED|UPDATES)$)/;
 
 export function readSource(home: string, environment: NodeJS.ProcessEnv): Source {
   const variables = Object.entries(environment).filter(([name]) => testVariables.test(name));
