@@ -242,23 +242,21 @@ for (const seed of givenSeedOr([1, 2])) {
 }
 
 const hosts = 5;
-const { count: rounds } = searchOf({ sample: 4, round: 20 });
+const { seed, count: rounds } = searchOf({ sample: 4, round: 20 });
 
-for (const seed of givenSeedOr([1])) {
-  test(`${hosts * rounds} restarts with delays of up to 2 s hide no name and lose no route (SEED=${seed})`, async () => {
-    const world = new World({ seed, maxLatencyMs: 2000 });
-    const daemons = await startCluster(world, current(hosts));
-    const ended = new Set<string>();
-    for (let round = 0; round < rounds; round++) {
-      ended.add(daemons[world.random.below(hosts)]?.removeContainer() ?? "");
-      restartAll(world, daemons);
-      await runFor(world, 5000 + world.random.below(30_000));
-    }
-    // A record that is only waiting for its timeout would go in this time.
-    await runFor(world, 2 * resyncTimeoutMs);
-    for (const { address, givenUp, hidden } of daemons) {
-      assert.deepEqual([[...givenUp.difference(ended)], [...hidden.difference(ended)]], [[], []], address);
-    }
-    assertAllKnown(daemons);
-  });
-}
+test(`${hosts * rounds} restarts with delays of up to 2 s hide no name and lose no route (SEED=${seed})`, async () => {
+  const world = new World({ seed, maxLatencyMs: 2000 });
+  const daemons = await startCluster(world, current(hosts));
+  const ended = new Set<string>();
+  for (let round = 0; round < rounds; round++) {
+    ended.add(daemons[world.random.below(hosts)]?.removeContainer() ?? "");
+    restartAll(world, daemons);
+    await runFor(world, 5000 + world.random.below(30_000));
+  }
+  // A record that is only waiting for its timeout would go in this time.
+  await runFor(world, 2 * resyncTimeoutMs);
+  for (const { address, givenUp, hidden } of daemons) {
+    assert.deepEqual([[...givenUp.difference(ended)], [...hidden.difference(ended)]], [[], []], address);
+  }
+  assertAllKnown(daemons);
+});
