@@ -1,4 +1,4 @@
-// `HISTORIES=n` and `SEED=n` in the environment choose more and other histories.
+// `CASES=n` and `SEED=n` in the environment choose more and other histories.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";

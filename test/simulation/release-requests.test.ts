@@ -1,4 +1,5 @@
-// How often the leader's comparison of requests is wrong. docs/decisions/releases.md has the figures that this prints.
+// How often the leader's comparison of requests is wrong. docs/decisions/releases.md has the figures that this prints
+// with `CASES=2000`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../src/lib/base/random.ts";

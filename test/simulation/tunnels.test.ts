@@ -1,5 +1,5 @@
 // Three managers, all of them relays, switch their tunnels on while they stall, restart, and lose packets and devices.
-// When the faults end, the devices must carry packets between all of them. SEEDS=1000 tries more.
+// When the faults end, the devices must carry packets between all of them. `CASES=1000` tries more seeds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PeerState } from "../../src/core/kernel/mod.ts";

@@ -1,5 +1,5 @@
 // Generated histories of a database without any label, on the real loops of a leader. The model knows only on which
-// nodes tasks have written. `HISTORIES=n` and `SEED=n` in the environment choose more and other histories.
+// nodes tasks have written. `CASES=n` and `SEED=n` in the environment choose more and other histories.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";

@@ -1,5 +1,5 @@
 // A search generates its cases from seeds, and looks for new faults. As a test it has a short sample that is always the
-// same. `weft test search` gives new seeds to each test file that imports this one.
+// same. `weft test search` gives new seeds to each test file that imports this one, directly or not.
 
 interface Sizes {
   /** The number of cases in the fixed sample, which begins with the seed 1. */
