@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatGoTime, formatNanoTime, nanoTimeOf } from "./go-time.ts";
+import { formatGoTime, formatNanoTime, nanoTimeOf, parseNanoTime } from "./go-time.ts";
 
 test("a time has nine digits, or as few as Go prints", () => {
   const cases = [
@@ -18,4 +18,10 @@ test("files may be older than 1970", () => {
   assert.equal(formatGoTime(nanoTimeOf(-1n)), "1969-12-31T23:59:59.999999999Z");
   assert.equal(formatGoTime(nanoTimeOf(-1_500_000_000n)), "1969-12-31T23:59:58.5Z");
   assert.equal(formatGoTime(nanoTimeOf(1_000_000_020n)), "1970-01-01T00:00:01.00000002Z");
+});
+
+test("a parsed time keeps its nanoseconds, in any zone and before 1970", () => {
+  assert.deepEqual(parseNanoTime("1970-01-01T00:00:07.000000262Z"), { seconds: 7n, nanos: 262 });
+  assert.deepEqual(parseNanoTime("1970-01-01T01:59:59.5+02:00"), { seconds: -1n, nanos: 500_000_000 });
+  assert.throws(() => parseNanoTime("yesterday"), /^RangeError: not a time in RFC 3339: "yesterday"$/);
 });

@@ -12,9 +12,16 @@ export function nanoTimeOf(ns: bigint): NanoTime {
   return { seconds: (ns - nanos) / second, nanos: Number(nanos) };
 }
 
-/** Parses a time in RFC 3339 with its nanoseconds, which `Date` does not have. @throws {RangeError} if it is none. */
+/**
+ * Parses a time in RFC 3339 with its nanoseconds, which `Date` does not have. `Temporal` has them, but a Node that is
+ * built with the system's ICU may lack it.
+ * @throws {RangeError} if the text is no time.
+ */
 export function parseNanoTime(text: string): NanoTime {
-  return nanoTimeOf(Temporal.Instant.from(text).epochNanoseconds);
+  const [, whole = "", fraction = "", zone = ""] = /^(.*?)(?:\.(\d{1,9})\d*)?(Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
+  const ms = Date.parse(whole + zone);
+  if (Number.isNaN(ms)) throw new RangeError(`not a time in RFC 3339: ${JSON.stringify(text)}`);
+  return { seconds: BigInt(ms / 1000), nanos: Number(fraction.padEnd(9, "0")) };
 }
 
 /** Go's zero time, which Docker's JSON uses for "never". */
