@@ -39,7 +39,7 @@ export interface LearntUnit {
   change(networks: readonly string[], apply: () => void): void;
   /** Like `Kernel.reconcile`. Resolves to false if the change is held back. */
   reconcile(wanted: Wanted, signal: AbortSignal): Promise<boolean>;
-  /** Ends a unit whose objects are being removed, so that nobody waits for it. At a shutdown it stays held back. */
+  /** Ends a unit whose objects are being removed, so that nobody waits for it. */
   close(): void;
 }
 
