@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { formatCidr, type IpAddress, parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import { MemoryStore } from "../../../lib/store/mod.ts";
 import { openFakeKernel } from "../../kernel/mod.ts";
+import type { NetworksConfig } from "../model/config.ts";
 import type { NetworkEvent, NetworkSpec, Sandbox } from "../model/model.ts";
 import { networkCodec } from "../networks/catalogue/records.ts";
 import { noSwarm, openFakeNetworks } from "../testing/fake.ts";
@@ -73,10 +74,31 @@ test("a VPN's routes are kept clear of as long as that leaves a subnet, and keep
       const { network } = await module.networks.create(testSpec(name), signal);
       return network.pools.map(({ subnet }) => formatCidr(subnet)).join();
     };
-    assert.equal(await subnetOf("a", "172.16.0.0/12"), "192.168.0.0/20");
+    assert.equal(await subnetOf("a", "172.16.0.0/12"), "10.48.0.0/23");
     assert.equal(await subnetOf("b", "0.0.0.0/1", "128.0.0.0/1"), "172.18.0.0/16");
     assert.equal(await subnetOf("c", "0.0.0.0/1", "128.0.0.0/1", "172.19.0.0/24"), "172.21.0.0/16");
   });
+});
+
+test("small subnets follow Docker's first ones, and keep clear of the site around a subnet of the host", async () => {
+  const subnetsWith = async (defaultAddressPools: NetworksConfig["defaultAddressPools"], count: number) => {
+    const subnets: string[] = [];
+    const body: Parameters<typeof withNetworks>[0] = async ({ module, kernel }) => {
+      const link = { kind: "link", ns: "host", link: { type: "dummy", name: "vpc", mtuBytes: 1500 } } as const;
+      const address = { kind: "address", ns: "host", link: "vpc", address: parseCidr("172.24.16.9/20") } as const;
+      await kernel.reconcile("vpc", [link, address], signal);
+      for (let number = 0; number < count; number++) {
+        const { network } = await module.networks.create(testSpec(`n${number}`), signal);
+        subnets.push(...network.pools.map(({ subnet }) => formatCidr(subnet)));
+      }
+    };
+    await withNetworks(body, { config: { defaultAddressPools } });
+    return subnets;
+  };
+
+  const large = [18, 19, 20, 21, 22, 23].map((number) => `172.${number}.0.0/16`);
+  assert.deepEqual(await subnetsWith(undefined, 8), [...large, "172.25.0.0/22", "172.25.4.0/22"]);
+  assert.deepEqual(await subnetsWith([{ base: parseCidr("172.24.0.0/14"), size: 24 }], 1), ["172.24.1.0/24"]);
 });
 
 test("check() refuses aliases and addresses on the default bridge, and unknown networks", async () => {

@@ -27,7 +27,7 @@ export interface NetworksConfig {
   /** Whether the default bridge has IPv6. */
   readonly ipv6: boolean;
   readonly mtuBytes: number;
-  /** Pools for new networks; undefined for Docker's own list. */
+  /** Pools for new networks; undefined for `localDefaultPools`. */
   readonly defaultAddressPools: readonly DefaultPool[] | undefined;
   readonly dns: DnsOptions;
   readonly icc: boolean;

@@ -30,11 +30,19 @@ function use(subnet: string, taken: Iterable<string> = [], range?: string) {
 test("choosePool() avoids routes as long as it can, the widest least", () => {
   const next = (taken: string[], avoid: string[]) =>
     formatCidr(ipam.choosePool(localDefaultPools, 4, cidrs(...taken), cidrs(...avoid)));
-  assert.equal(next([], ["172.16.0.0/12"]), "192.168.0.0/20");
+  assert.equal(next([], ["172.16.0.0/12"]), "10.48.0.0/23");
   assert.equal(next(["172.17.0.0/16"], ["0.0.0.0/1", "128.0.0.0/1"]), "172.18.0.0/16");
   assert.equal(next([], ["128.0.0.0/1", "0.0.0.0/1", "172.17.9.0/24"]), "172.18.0.0/16");
-  assert.equal(next(["192.168.0.0/16"], ["172.16.0.0/12"]), "172.17.0.0/16");
+  assert.equal(next(["10.0.0.0/8"], ["172.16.0.0/12"]), "172.17.0.0/16");
   assert.throws(() => next(["0.0.0.0/0"], []), /fully subnetted/);
+});
+
+test("the default pools have a thousand subnets, also beside Docker's fifteen large ones", () => {
+  const count = (range: string) =>
+    localDefaultPools
+      .filter(({ base }) => contains(parseCidr(range), base.address))
+      .reduce((sum, { base, size }) => sum + 2 ** (size - base.prefix), 0);
+  assert.deepEqual(["172.16.0.0/12", "10.0.0.0/8", "0.0.0.0/0"].map(count), [1287, 1024, 2311]);
 });
 
 test("choosePool() gives the first free default block", () => {
@@ -42,8 +50,9 @@ test("choosePool() gives the first free default block", () => {
   assert.equal(next(), "172.17.0.0/16");
   assert.equal(next("172.17.0.0/16"), "172.18.0.0/16");
   assert.equal(next("172.17.0.0/16", "172.18.4.0/24", "172.19.0.0/16"), "172.20.0.0/16");
-  assert.equal(next("172.16.0.0/12"), "192.168.0.0/20");
-  assert.equal(next("172.16.0.0/12", "192.168.0.0/24", "192.168.16.1/32"), "192.168.32.0/20");
+  assert.equal(next("172.16.0.0/12"), "10.48.0.0/23");
+  assert.equal(next("172.16.0.0/12", "10.48.0.0/24", "10.48.2.1/32"), "10.48.4.0/23");
+  assert.throws(() => next("172.16.0.0/12", "10.0.0.0/8"), /fully subnetted/, "192.168.0.0/16 is never taken");
   assert.throws(
     () => ipam.choosePool(localDefaultPools, 4, cidrs("0.0.0.0/0")),
     /all predefined address pools have been fully subnetted/,

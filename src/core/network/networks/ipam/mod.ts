@@ -12,4 +12,4 @@ export {
   gatewayUsers,
 } from "./gateway-overlap.ts";
 export type * from "./ipam.ts";
-export { globalDefaultPools, localDefaultPools, ulaPool } from "./pools.ts";
+export { globalDefaultPools, localDefaultPools, sitesAround, ulaPool } from "./pools.ts";

@@ -5,7 +5,7 @@ import type { Clock } from "../../../../lib/base/clock.ts";
 import { crashPoint } from "../../../../lib/base/crash-point.ts";
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { newHexId, shortId } from "../../../../lib/base/ids.ts";
-import { type Cidr, familyOf, type IpFamily } from "../../../../lib/base/ip.ts";
+import { type Cidr, familyOf, formatCidr, type IpFamily } from "../../../../lib/base/ip.ts";
 import type { Random } from "../../../../lib/base/random.ts";
 import type { Kernel, RouteInfo } from "../../../kernel/mod.ts";
 import { hostNameServers } from "../../dns/host-resolv-conf.ts";
@@ -19,7 +19,7 @@ import type { IpamPool, Network, NetworkSpec } from "../../model/model.ts";
 import { connectsHosts } from "../../model/scope.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import { assignPools, hostCidr } from "../ipam/addresses.ts";
-import { gatewayConflict, gatewayUsers, localDefaultPools, ulaPool } from "../ipam/mod.ts";
+import { gatewayConflict, gatewayUsers, localDefaultPools, sitesAround, ulaPool } from "../ipam/mod.ts";
 import { isRemoteIpam } from "../ipam/remote.ts";
 import { withConfigFrom } from "./config-from.ts";
 import { withPublishAddress } from "./default-options.ts";
@@ -200,13 +200,23 @@ export class LocalNetworks {
     const overlays = [...networks, ...this.#deps.all(), ...this.#deps.attachableElsewhere()]
       .filter(connectsHosts)
       .flatMap(({ pools }) => pools.map(({ subnet }) => subnet));
+    const used = networks.flatMap((network) => (network.scope === "local" ? network.pools : []));
+    const avoid = this.#ownAddresses();
+    const routed = [...this.#routed().map(({ destination }) => destination), ...overlays];
     return assignPools(spec, {
-      used: networks.flatMap((network) => (network.scope === "local" ? network.pools : [])),
-      avoid: this.#ownAddresses(),
-      routed: [...this.#routed().map(({ destination }) => destination), ...overlays],
+      used,
+      avoid,
+      routed: [...routed, ...this.#foreignSites([...avoid, ...routed], used)],
       defaults: this.#defaultPools(),
       hasGateway,
     });
+  }
+
+  /** The ranges in which others probably have more subnets than this host sees. An operator's pools are known to be free. */
+  #foreignSites(seen: readonly Cidr[], used: readonly IpamPool[]): readonly Cidr[] {
+    if (this.#deps.config.defaultAddressPools !== undefined) return [];
+    const own = new Set(used.map(({ subnet }) => formatCidr(subnet)));
+    return sitesAround(seen.filter((subnet) => !own.has(formatCidr(subnet))));
   }
 
   #defaultPools(): readonly DefaultPool[] {
