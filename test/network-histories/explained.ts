@@ -1,5 +1,6 @@
 // The differences from dockerd that are no faults. Those that users can notice are in docs/docker-differences.md, or in
-// the table of rare sequences to which it links.
+// the table of rare sequences to which it links. That the engines choose other subnets and addresses needs no rule,
+// because facts name them by their owners (symbols.ts).
 import { commandRules } from "./explained/commands.ts";
 import { endpointRules } from "./explained/endpoints.ts";
 import { nameRules } from "./explained/names.ts";

@@ -26,8 +26,8 @@ export interface SharedLab extends TestLab {
 /** The keys of the stored records that go with the API's objects. */
 const objectKeys = /^(container|endpoint|network|volume|swarm\/(service|task|network|secret|config|node))\//;
 
-/** The keys of freed addresses that are not given out again yet. They end by themselves. */
-const expiringKeys = /^swarm\/resting\//;
+/** The keys of freed addresses that are not given out again yet. They end by themselves, or give way to later ones. */
+const expiringKeys = /^(lease|swarm\/resting)\//;
 
 /** Reads the state of a new lab, once the hosts have set up what they learn from each other. */
 export async function readFirstState(lab: SharedLab): Promise<LabState> {

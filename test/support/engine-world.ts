@@ -70,7 +70,8 @@ export class BareNetworks {
         writeFileSync(join(request.filesDirectory, "resolv.conf"), "nameserver 127.0.0.11\n");
         return this.#sandbox(request.sandboxId);
       },
-      reserveName: () => new DisposableStack(),
+      declare: () => {},
+      release: () => {},
       recoverSandbox: async (request: SandboxRequest): Promise<void> => {
         await this.asNetworks().openSandbox(request, new AbortController().signal);
       },

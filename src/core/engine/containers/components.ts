@@ -39,6 +39,7 @@ import { volumesAmong } from "../volumes/model.ts";
 import { Files } from "./container-files.ts";
 import { type CreateContext, intentCodec } from "./create.ts";
 import { LinkUpdater } from "./link-updater.ts";
+import { isGeneratedName } from "./names.ts";
 import { Usage } from "./usage.ts";
 
 export interface ContainersOptions {
@@ -94,6 +95,19 @@ function defaultParentOf(driver: "cgroupfs" | "systemd", execRoot: string): stri
   return driver === "systemd" ? "system.slice" : cgroupParentOf(execRoot);
 }
 
+function declareToNetworks(networks: ContainerNetworks, record: ContainerRecord): void {
+  const { id, name, spec, sandboxId } = record;
+  const plainKind = isGeneratedName(name) ? "unnamed" : "named";
+  networks.declare({
+    containerId: id,
+    containerName: name,
+    endpoints: spec.endpoints,
+    labels: userLabelsOf(record),
+    sandboxId,
+    kind: spec.task === undefined ? plainKind : "task",
+  });
+}
+
 /** The directories for the files of all containers. */
 export interface ContainerPaths {
   readonly data: string;
@@ -106,14 +120,10 @@ export type EngineComponents = ReturnType<typeof openComponents>;
 export function openComponents(options: ContainersOptions, paths: ContainerPaths) {
   const { containerd, networks, volumes, images, clock, random, log, meter = noMeter } = options;
   const runtime = { ...plainRuntime, ...options.runtime };
-  const directory = new ContainerDirectory(({ id, record }) =>
-    networks.reserveName({
-      containerId: id,
-      containerName: record.name,
-      endpoints: record.spec.endpoints,
-      labels: userLabelsOf(record),
-    }),
-  );
+  const directory = new ContainerDirectory({
+    onListed: ({ record }) => declareToNetworks(networks, record),
+    onRemoved: ({ id }) => networks.release(id),
+  });
   const collection = new Collection<ContainerRecord>({ ...options, prefix: "container", codec: containerCodec });
   const scope = new Scope({ clock, log });
   const retries = new BackgroundRetries({ scope, clock, log });

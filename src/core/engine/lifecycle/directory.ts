@@ -3,6 +3,12 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import type { ContainerSpec } from "../model.ts";
 import type { LiveContainer } from "./container.ts";
 
+interface DirectoryListener {
+  /** Called when a container is added, and when its name or networks may have changed. */
+  onListed(container: LiveContainer): void;
+  onRemoved(container: LiveContainer): void;
+}
+
 /** The containers of this host by id and name. Names have no leading slash. */
 export class ContainerDirectory {
   readonly #byId = new Map<string, LiveContainer>();
@@ -10,12 +16,10 @@ export class ContainerDirectory {
   readonly #linking = new Set<LiveContainer>();
   /** The ids by name, including containers that are being created. */
   readonly #names = new Map<string, string>();
-  readonly #onAdded: ((container: LiveContainer) => Disposable) | undefined;
-  readonly #retained = new Map<string, Disposable | undefined>();
+  readonly #listener: DirectoryListener | undefined;
 
-  /** @param onAdded returns what is disposed when the container is removed. */
-  constructor(onAdded?: (container: LiveContainer) => Disposable) {
-    this.#onAdded = onAdded;
+  constructor(listener?: DirectoryListener) {
+    this.#listener = listener;
   }
 
   all(): readonly LiveContainer[] {
@@ -95,18 +99,15 @@ export class ContainerDirectory {
     this.refresh(container);
   }
 
-  /** Renews what is retained for a container, because its networks may have changed. */
+  /** Notifies the listener that a container's name or networks may have changed. */
   refresh(container: LiveContainer): void {
-    if (!this.#byId.has(container.id)) return;
-    this.#retained.get(container.id)?.[Symbol.dispose]();
-    this.#retained.set(container.id, this.#onAdded?.(container));
+    if (this.#byId.has(container.id)) this.#listener?.onListed(container);
   }
 
   remove(container: LiveContainer): void {
     this.#byId.delete(container.id);
     this.#linking.delete(container);
-    this.#retained.get(container.id)?.[Symbol.dispose]();
-    this.#retained.delete(container.id);
+    this.#listener?.onRemoved(container);
     this.release(container.record.name, container.id);
   }
 }

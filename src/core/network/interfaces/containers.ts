@@ -23,8 +23,13 @@ export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
    * default bridge.
    */
   check(request: Pick<SandboxRequest, "mode" | "endpoints" | "publish">): Promise<void>;
-  /** Keeps the name of a Compose service for its project, so that no other project's answers while the container is stopped. */
-  reserveName(request: NameRequest): Disposable;
+  /**
+   * Keeps what belongs to a container also while it does not run: its addresses, and the name of its Compose service.
+   * Called for each container before `recovered`, and again when its name or networks change.
+   */
+  declare(container: DeclaredContainer): void;
+  /** Undoes `declare` for a container that has been removed. Unknown ids are fine. */
+  release(containerId: string): void;
   /**
    * Creates the namespace (fast), so that the runtime can start while `openSandbox` works. Idempotent. Returns its
    * path.
@@ -66,7 +71,12 @@ export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
   recovered(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
 }
 
-type NameRequest = Pick<SandboxRequest, "containerId" | "containerName" | "endpoints" | "labels">;
+interface DeclaredContainer extends Pick<SandboxRequest, "containerId" | "containerName" | "endpoints" | "labels"> {
+  /** The sandbox that it has at the moment. */
+  readonly sandboxId: string | undefined;
+  /** A task never starts again, and no later container is meant to have a generated name. */
+  readonly kind: "task" | "named" | "unnamed";
+}
 
 interface HostContainersDeps {
   readonly names: Pick<NameTable, "declare" | "delete">;
@@ -83,6 +93,8 @@ interface HostContainersDeps {
 
 export class HostContainers implements ContainerNetworks {
   readonly #deps: HostContainersDeps;
+  /** By container id. */
+  readonly #reservedNames = new Map<string, Disposable>();
 
   constructor(deps: HostContainersDeps) {
     this.#deps = deps;
@@ -96,7 +108,30 @@ export class HostContainers implements ContainerNetworks {
     return this.#deps.events.listen(listener);
   }
 
-  reserveName({ containerId, containerName, endpoints, labels = {} }: NameRequest): Disposable {
+  declare(container: DeclaredContainer): void {
+    const { catalogue } = this.#deps;
+    const { containerId, containerName, endpoints, sandboxId, kind } = container;
+    this.#releaseName(containerId);
+    this.#reservedNames.set(containerId, this.#reserveName(container));
+
+    if (kind === "task") return;
+    catalogue.leases.declare({ containerId, name: kind === "named" ? containerName : undefined, endpoints });
+    // The container may have been started by a release that stored no leases.
+    for (const endpoint of catalogue.endpointsOf(sandboxId ?? "")) catalogue.leases.grant(endpoint);
+  }
+
+  release(containerId: string): void {
+    this.#releaseName(containerId);
+    this.#deps.catalogue.leases.release(containerId);
+  }
+
+  #releaseName(containerId: string): void {
+    this.#reservedNames.get(containerId)?.[Symbol.dispose]();
+    this.#reservedNames.delete(containerId);
+  }
+
+  /** Keeps the name of a Compose service for its project, so that no other project's answers while the container is stopped. */
+  #reserveName({ containerId, containerName, endpoints, labels = {} }: DeclaredContainer): Disposable {
     const { catalogue, known, names } = this.#deps;
     const member = containerWorkload(containerId, containerName, labels).identity;
     const reservations = new DisposableStack();

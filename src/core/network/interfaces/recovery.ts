@@ -61,6 +61,7 @@ export class NetworkRecovery implements Disposable {
     if (swarm().role === "none") await node.leaveNetworks(signal);
     else await shared.reopenBalancers(signal);
     await this.#deps.egressTable.set(storedOwner, [], signal);
+    this.#deps.catalogue.leases.releaseUndeclared();
     await sandboxes.releaseDead(isAlive);
     await remote.releaseUnknown();
     await predefined.ensureDefaultBridge(true, signal);

@@ -249,7 +249,7 @@ export interface LinkedHost {
   readonly ports: readonly Pick<PortBinding, "protocol" | "containerPort">[];
 }
 
-/** An existing endpoint. It is stored as `endpoint/<id>`, and IPAM is derived from these records only. */
+/** An existing endpoint. It is stored as `endpoint/<id>`, and these records say which addresses are in use. */
 export interface Endpoint {
   readonly id: string;
   readonly networkId: string;

@@ -17,6 +17,7 @@ import { hasManagedAddresses, hasNodeAddresses, managedIpv6 } from "../networks/
 import { isRemoteIpam } from "../networks/ipam/remote.ts";
 import type { RemoteNetworks } from "../networks/local/remote-networks.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
+import { addressClaims } from "./address-claims.ts";
 import type { Resolved } from "./attachments.ts";
 import { checkSubnets } from "./check-subnets.ts";
 import { type Attached, gatewayEndpointName, needsGatewayBridge } from "./gateway.ts";
@@ -26,7 +27,6 @@ import { refusesIpv6 } from "./ipv6-off.ts";
 import { attachedOf, isImplicitGateway, type LiveSandbox } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
 import { remotePorts } from "./publish.ts";
-import { takenOnLan } from "./taken-on-lan.ts";
 
 export interface SandboxEndpointsDeps {
   readonly catalogue: Catalogue;
@@ -204,7 +204,7 @@ export class SandboxEndpoints {
     if (this.#deps.isBeingRemoved(network.id)) {
       throw new EngineError("not-found", `network ${network.spec.name} not found`);
     }
-    const { mac: givenMac, ...found } = given ?? { ...this.#addressesFor(item, driver), mac: undefined };
+    const { mac: givenMac, ...found } = given ?? { ...this.#addressesFor(live, item, driver), mac: undefined };
     const interfaceName = names.next(network, request);
     const isWithout6 = refusesIpv6(live.request, request, interfaceName);
     const addresses = isWithout6 ? { ...found, ipv6: undefined, gateway6: undefined } : found;
@@ -230,25 +230,22 @@ export class SandboxEndpoints {
     return endpoint;
   }
 
-  /** Notes that an endpoint's addresses were the lowest free ones, unless they were requested. */
+  /** Notes that an endpoint's addresses were the lowest free ones, unless they were requested or leased. */
   #noteLowest({ networkId, request, ipv4, ipv6 }: Endpoint): void {
-    const taken = this.#deps.catalogue.takenOn(networkId);
-    if (ipv4 !== undefined && request.ipv4 === undefined) taken.gave(ipv4);
-    if (ipv6 !== undefined && request.ipv6 === undefined) taken.gave(ipv6);
+    const { catalogue } = this.#deps;
+    const chosen = [request.ipv4 === undefined ? ipv4 : undefined, request.ipv6 === undefined ? ipv6 : undefined];
+    for (const cidr of chosen.filter((one) => one !== undefined)) {
+      if (catalogue.leases.at(networkId, cidr.address) === undefined) catalogue.takenOn(networkId).gave(cidr);
+    }
   }
 
-  #addressesFor({ network, request, attachment }: Resolved, driver: Driver): EndpointAddresses {
-    const { catalogue } = this.#deps;
+  #addressesFor(live: LiveSandbox, { network, request, attachment }: Resolved, driver: Driver): EndpointAddresses {
     if (!driver.addresses) return noAddresses;
     if (attachment === undefined || isNodeLocal(network)) {
-      const taken = catalogue.takenOn(network.id);
-      const isTakenOnLan = takenOnLan(network, catalogue);
-      // compat: the lowest free address, as in Docker 28. A released address can be reused at once.
       const assigned = assignAddresses(
         network,
         hasManagedAddresses(network) ? withManagedAddresses({ network, request, attachment }) : request,
-        (ip) => taken.has(ip) || isTakenOnLan(ip),
-        (subnet) => taken.fullUpTo(subnet),
+        addressClaims(this.#deps.catalogue, network, live.request.containerId),
       );
       // compat: if the kernel routes, nobody has the named gateway's address.
       return parentAttachmentOf(network)?.isRouted === true

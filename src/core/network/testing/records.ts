@@ -1,6 +1,7 @@
 import { type IpAddress, type MacAddress, parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import type { SourceGuard } from "../firewall/source-guard.ts";
 import { type Endpoint, type EndpointRequest, type Network, type NetworkSpec, plainEndpoint } from "../model/model.ts";
+import type { AddressClaims } from "../networks/ipam/addresses.ts";
 
 /** For tests that open a driver alone. */
 export const noSourceGuard: Pick<SourceGuard, "ensure" | "remove"> = { ensure: async () => {}, remove: async () => {} };
@@ -35,6 +36,20 @@ export function testNetwork(name: string, change: Partial<NetworkSpec> = {}, sub
     scope: "local",
     pools: [{ subnet: cidr, gateway, auxiliary: {} }],
     vnis: [],
+  };
+}
+
+/** The claims on a network whose addresses belong to nobody, with these changes. */
+export function testClaims(change: Partial<AddressClaims> = {}): AddressClaims {
+  const never = () => false;
+  return {
+    isTaken: never,
+    isFixed: never,
+    isLeased: never,
+    former: [],
+    spare: () => [],
+    fullUpTo: () => undefined,
+    ...change,
   };
 }
 

@@ -39,8 +39,7 @@ test("networks by the docker command", async (t) => {
       assert.ok((await inside(lab, "app", "cat /etc/hosts")).includes(await line()));
       await inside(lab, "app", "echo '9.9.9.9 mine' >>/etc/hosts");
       await lab.ok(1, "stop", "-t", "0", "db");
-      await run(lab, "filler");
-      assert.doesNotMatch(await inside(lab, "app", "cat /etc/hosts"), /store/, "the freed address is another's now");
+      assert.doesNotMatch(await inside(lab, "app", "cat /etc/hosts"), /store/, "a stopped container has no line");
       await lab.ok(1, "start", "db");
       await eventually("the hosts file follows", async () =>
         (await inside(lab, "app", "cat /etc/hosts")).includes(await line()),
@@ -61,7 +60,7 @@ test("networks by the docker command", async (t) => {
       assert.equal(await lab.ok(1, "inspect", "-f", "{{json .HostConfig.Links}}", "app"), "null");
       assert.doesNotMatch(await inside(lab, "app", "cat /etc/hosts"), /store/);
       assert.match(await refused(lab, "rm", "--link", "ghost/x"), /No such container: ghost\/x/);
-      await lab.ok(1, "rm", "-f", "base", "app", "filler");
+      await lab.ok(1, "rm", "-f", "base", "app");
     });
 
     await t.test("an edited resolv.conf stays; hosts follow connects in both families; one's own files", async () => {

@@ -2,9 +2,11 @@ import { Hub } from "../../../../lib/base/async.ts";
 import { leaveGroup } from "../../../../lib/base/groups.ts";
 import { type Change, Collection, type Seal, type Store } from "../../../../lib/store/mod.ts";
 import type { Endpoint, Network } from "../../model/model.ts";
+import { isOfSwarm } from "../../model/scope.ts";
+import { type Lease, Leases } from "../ipam/leases.ts";
 import { TakenAddresses } from "../ipam/taken-addresses.ts";
 import { FormerEndpoints } from "./former-endpoints.ts";
-import { endpointCodec, type NetworkRecord, networkCodec } from "./records.ts";
+import { endpointCodec, leaseCodec, type NetworkRecord, networkCodec } from "./records.ts";
 
 /**
  * The networks and endpoints of this host, in memory and in the store. An endpoint is here as soon as its addresses
@@ -14,9 +16,12 @@ export class Catalogue {
   /** Emits when a network has been stored or deleted. */
   readonly networkChanges = new Hub<void>();
   readonly former = new FormerEndpoints();
+  /** Its changes are stored with the next commit, so a new lease is on disk together with its endpoint. */
+  readonly leases: Leases;
   readonly #store: Store;
   readonly #networkRecords: Collection<NetworkRecord>;
   readonly #endpointRecords: Collection<Endpoint>;
+  readonly #leaseRecords: Collection<Lease>;
   readonly #networks = new Map<string, NetworkRecord>();
   /** Several networks can have one name: one of the swarm and one of this host. */
   readonly #byName = new Map<string, Map<string, Network>>();
@@ -26,15 +31,21 @@ export class Catalogue {
   readonly #bySandbox = new Map<string, Map<string, Endpoint>>();
   /** The ids of deleted endpoints whose records are still on disk. The next commit deletes them, or the next start. */
   readonly #stale = new Set<string>();
+  /** By key, the changes of leases that are not on disk yet. */
+  readonly #unsavedLeases = new Map<string, Change>();
 
-  private constructor(store: Store, seal: Seal) {
+  private constructor(store: Store, seal: Seal, leases: readonly Lease[]) {
     this.#store = store;
     this.#networkRecords = new Collection({ store, prefix: "network", codec: networkCodec, seal });
     this.#endpointRecords = new Collection({ store, prefix: "endpoint", codec: endpointCodec, seal });
+    this.#leaseRecords = leaseRecords(store, seal);
+    this.leases = new Leases(leases, (lease, change) => this.#noteLease(lease, change));
   }
 
   static async load(store: Store, seal: Seal): Promise<Catalogue> {
-    const catalogue = new Catalogue(store, seal);
+    const stored = await leaseRecords(store, seal).list();
+    const leases = stored.toSorted((a, b) => a.revision - b.revision).map(({ value }) => value);
+    const catalogue = new Catalogue(store, seal, leases);
     for (const { value } of await catalogue.#networkRecords.list()) catalogue.#show(value);
     for (const { value } of await catalogue.#endpointRecords.list()) catalogue.reserve(value);
     return catalogue;
@@ -82,6 +93,9 @@ export class Catalogue {
 
   /** Deletes a network's record. `more` is written in the same commit. */
   async deleteNetwork(id: string, more: readonly Change[] = []): Promise<void> {
+    const network = this.network(id);
+    // A swarm's network leaves this host with its last running container, and comes back with the next.
+    if (network !== undefined && !isOfSwarm(network)) this.leases.deleteNetwork(id);
     await this.#commit([this.#networkRecords.deleteChange(id), ...more]);
     this.#hide(id);
     this.networkChanges.emit();
@@ -132,6 +146,7 @@ export class Catalogue {
     if (endpoints.length === 0) return;
     for (const endpoint of endpoints) {
       this.reserve(endpoint);
+      this.leases.grant(endpoint);
       this.#stale.delete(endpoint.id);
     }
     await this.#commit(endpoints.map((endpoint) => this.#endpointRecords.putChange(endpoint.id, endpoint)));
@@ -153,10 +168,25 @@ export class Catalogue {
     for (const endpoint of endpoints) this.forget(endpoint);
   }
 
+  #noteLease(lease: Lease, kind: Change["kind"]): void {
+    const id = `${lease.networkId}/${lease.address.address}`;
+    const records = this.#leaseRecords;
+    this.#unsavedLeases.set(id, kind === "put" ? records.putChange(id, lease) : records.deleteChange(id));
+    if (kind === "delete") this.#taken.get(lease.networkId)?.reopen(lease.address);
+  }
+
   /** Stale records go with every commit, so that the disk never has an address twice. */
   async #commit(changes: readonly Change[]): Promise<void> {
     const stale = [...this.#stale];
-    await this.#store.commit([...stale.map((id) => this.#endpointRecords.deleteChange(id)), ...changes]);
+    const leases = new Map(this.#unsavedLeases);
+    const deletions = stale.map((id) => this.#endpointRecords.deleteChange(id));
+    await this.#store.commit([...deletions, ...leases.values(), ...changes]);
+
     for (const id of stale) this.#stale.delete(id);
+    for (const [id, change] of leases) if (this.#unsavedLeases.get(id) === change) this.#unsavedLeases.delete(id);
   }
+}
+
+function leaseRecords(store: Store, seal: Seal): Collection<Lease> {
+  return new Collection({ store, prefix: "lease", codec: leaseCodec, seal });
 }

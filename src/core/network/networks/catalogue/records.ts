@@ -3,6 +3,7 @@ import { checkStored, field, schemaOf } from "../../../../lib/base/stored-json.t
 import type { RecordCodec } from "../../../../lib/store/mod.ts";
 import type { Endpoint, Network } from "../../model/model.ts";
 import { cidrSchema, endpointSchema, networkSchema } from "../../model/record-schemas.ts";
+import type { Lease } from "../ipam/leases.ts";
 import { withRouters } from "./record-migrations.ts";
 
 /**
@@ -40,4 +41,17 @@ export const networkCodec: RecordCodec<NetworkRecord> = {
 export const endpointCodec: RecordCodec<Endpoint> = {
   version: 1,
   upgrade: (json) => checkStored(endpointSchema, json),
+};
+
+const leaseSchema = schemaOf<Lease>({
+  networkId: field.string,
+  address: cidrSchema,
+  containerId: field.string,
+  name: field.string.optional(),
+});
+
+/** A stored lease, `lease/<network id>/<address>`. */
+export const leaseCodec: RecordCodec<Lease> = {
+  version: 1,
+  upgrade: (json) => checkStored(leaseSchema, json),
 };

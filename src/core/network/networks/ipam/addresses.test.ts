@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatCidr, nthAddress, parseCidr, parseIp } from "../../../../lib/base/ip.ts";
-import { testEndpoint, testNetwork, testRequest, testSpec } from "../../testing/records.ts";
+import { testClaims, testEndpoint, testNetwork, testRequest, testSpec } from "../../testing/records.ts";
 import { assignAddresses, assignPools } from "./addresses.ts";
 import { localDefaultPools } from "./mod.ts";
 import { TakenAddresses } from "./taken-addresses.ts";
@@ -48,8 +48,10 @@ test("assignAddresses() keeps clear of the gateway and of others, and follows th
     assignAddresses(
       network,
       testRequest("n", { ipv4: wanted === undefined ? undefined : parseIp(wanted) }),
-      (ip) => others.some(({ ipv4 }) => ipv4?.address === ip),
-      () => (last === undefined ? undefined : parseIp(last)),
+      testClaims({
+        isTaken: (ip) => others.some(({ ipv4 }) => ipv4?.address === ip),
+        fullUpTo: () => (last === undefined ? undefined : parseIp(last)),
+      }),
     );
   assert.equal(give(undefined).ipv4?.address, "10.5.0.3");
   assert.equal(give("10.5.0.9").ipv4?.address, "10.5.0.10");
@@ -60,13 +62,7 @@ test("assignAddresses() keeps clear of the gateway and of others, and follows th
 test("assignAddresses() names the network that is full", () => {
   const network = testNetwork("tiny", {}, "10.5.0.0/30");
   assert.throws(
-    () =>
-      assignAddresses(
-        network,
-        testRequest("tiny"),
-        (ip) => ip === "10.5.0.2",
-        () => undefined,
-      ),
+    () => assignAddresses(network, testRequest("tiny"), testClaims({ isTaken: (ip) => ip === "10.5.0.2" })),
     {
       message: `no available IPv4 addresses on this network's address pools: tiny (${network.id})`,
     },
@@ -85,8 +81,7 @@ test("assignAddresses() goes on in the next subnet when one is full, with that o
     const { ipv4, gateway } = assignAddresses(
       network,
       request,
-      (ip) => taken.has(ip),
-      (subnet) => taken.fullUpTo(subnet),
+      testClaims({ isTaken: (ip) => taken.has(ip), fullUpTo: (subnet) => taken.fullUpTo(subnet) }),
     );
     assert.ok(ipv4);
     taken.add(testEndpoint(network, "", { ipv4 }));

@@ -1,6 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { EngineError } from "../../../../lib/base/errors.ts";
+import { EngineError, hasCode } from "../../../../lib/base/errors.ts";
 import {
   bitsOf,
   type Cidr,
@@ -15,6 +15,7 @@ import {
 import { hasRouter } from "../../drivers/parent/attachment.ts";
 import type { DefaultPool } from "../../model/config.ts";
 import type { EndpointRequest, IpamPool, IpamPoolSpec, Network, NetworkSpec } from "../../model/model.ts";
+import { isAssignable } from "./allocate.ts";
 import type { AddressUse } from "./ipam.ts";
 import { ipam } from "./mod.ts";
 
@@ -144,53 +145,104 @@ export const noAddresses: EndpointAddresses = {
   gateway6: undefined,
 };
 
-/** Chooses a new endpoint's addresses, not used by others. `last` is the address to start after, per subnet. */
-export function assignAddresses(
-  network: Network,
-  request: EndpointRequest,
-  isTaken: (ip: IpAddress) => boolean,
-  last: (subnet: Cidr) => IpAddress | undefined,
-): EndpointAddresses {
-  const of = (family: IpFamily) =>
-    assignAddress(network, family, family === 4 ? request.ipv4 : request.ipv6, isTaken, last);
-  const v4 = of(4);
-  const v6 = of(6);
+/** Who has or wants a network's addresses, as one container must see it. */
+export interface AddressClaims {
+  /** Whether it is in use. */
+  readonly isTaken: (address: IpAddress) => boolean;
+  /** Whether a container was created with it. Only a request for this very address gets it. */
+  readonly isFixed: (address: IpAddress) => boolean;
+  /** Whether it belongs to a container, which may be stopped or waits for a successor. */
+  readonly isLeased: (address: IpAddress) => boolean;
+  /** The addresses that belong to this container. */
+  readonly former: readonly IpAddress[];
+  /** The leased addresses, in the order in which others get them. */
+  readonly spare: () => readonly IpAddress[];
+  /** The address of a subnet up to which none is free. */
+  readonly fullUpTo: (subnet: Cidr) => IpAddress | undefined;
+}
+
+/** Chooses a new endpoint's addresses. Pure. @throws {EngineError} in Docker's words. */
+export function assignAddresses(network: Network, request: EndpointRequest, claims: AddressClaims): EndpointAddresses {
+  const v4 = assignAddress(network, { family: 4, wanted: request.ipv4 }, claims);
+  const v6 = assignAddress(network, { family: 6, wanted: request.ipv6 }, claims);
   return { ipv4: v4?.address, gateway: v4?.gateway, ipv6: v6?.address, gateway6: v6?.gateway };
+}
+
+interface Assigned {
+  readonly address: Cidr;
+  readonly gateway: IpAddress | undefined;
 }
 
 function assignAddress(
   network: Network,
-  family: IpFamily,
-  wanted: IpAddress | undefined,
-  isTaken: (ip: IpAddress) => boolean,
-  last: (subnet: Cidr) => IpAddress | undefined,
-): { readonly address: Cidr; readonly gateway: IpAddress | undefined } | undefined {
+  { family, wanted }: { readonly family: IpFamily; readonly wanted: IpAddress | undefined },
+  claims: AddressClaims,
+): Assigned | undefined {
   const pools = network.pools.filter((pool) => familyOf(pool.subnet.address) === family);
-  const fitting = pools.filter((pool) => wanted !== undefined && contains(pool.subnet, wanted));
-  const choices = fitting.length > 0 ? fitting : pools;
-  let refusal: EngineError | undefined;
-  // compat: the next subnet serves when one is full.
-  for (const pool of [...choices, ...choices.flatMap(withSharedGateway)]) {
-    const kept = new Set<IpAddress>(Object.values(pool.auxiliary));
-    if (pool.gateway !== undefined) kept.add(pool.gateway);
-    const before = last(pool.subnet);
-    const use = { subnet: pool.subnet, range: pool.ipRange, isTaken: (ip: IpAddress) => kept.has(ip) || isTaken(ip) };
+  const [first] = pools;
+  if (first === undefined) return undefined;
+  if (wanted !== undefined) {
+    return takeWanted(pools.find(({ subnet }) => contains(subnet, wanted)) ?? first, wanted, claims);
+  }
+
+  const found =
+    firstAvailable(pools, claims.former, claims) ??
+    lowestFree(pools, claims) ??
+    firstAvailable(pools, claims.spare(), claims) ??
+    sharedGateway(pools, claims);
+  if (found !== undefined) return found;
+
+  // compat: no available IPv4 addresses on this network's address pools: NAME (ID)
+  const full = `no available IPv${family} addresses on this network's address pools`;
+  throw new EngineError("exhausted", `${full}: ${network.spec.name} (${network.id})`);
+}
+
+function takeWanted(whole: IpamPool, wanted: IpAddress, claims: AddressClaims): Assigned {
+  const [pool = whole] = wanted === whole.gateway ? withSharedGateway(whole) : [];
+  return assignedIn(pool, ipam.chooseAddress(useOf(pool, claims.isTaken), { wanted }));
+}
+
+/** The first of these addresses that is in a pool's range, and that nobody has or was created with. */
+function firstAvailable(
+  pools: readonly IpamPool[],
+  candidates: readonly IpAddress[],
+  claims: AddressClaims,
+): Assigned | undefined {
+  const uses = pools.map((pool) => ({ pool, use: useOf(pool, (ip) => claims.isTaken(ip) || claims.isFixed(ip)) }));
+  for (const address of candidates) {
+    const fitting = uses.find(({ use }) => isAssignable(use, address));
+    if (fitting !== undefined) return assignedIn(fitting.pool, address);
+  }
+  return undefined;
+}
+
+/** compat: the lowest free address, as in Docker 28. The next subnet serves when one is full. */
+function lowestFree(pools: readonly IpamPool[], claims: AddressClaims): Assigned | undefined {
+  const isClaimed = (ip: IpAddress) => claims.isTaken(ip) || claims.isLeased(ip) || claims.isFixed(ip);
+  for (const pool of pools) {
+    const last = claims.fullUpTo(pool.subnet);
     try {
-      const address = ipam.chooseAddress(use, {
-        ...(wanted === undefined ? {} : { wanted }),
-        ...(before === undefined ? {} : { last: before }),
-      });
-      const override = pool.auxiliary[family === 4 ? "DefaultGatewayIPv4" : "DefaultGatewayIPv6"];
-      return { address: { address, prefix: pool.subnet.prefix }, gateway: override ?? pool.gateway };
+      return assignedIn(pool, ipam.chooseAddress(useOf(pool, isClaimed), last === undefined ? {} : { last }));
     } catch (error) {
-      if (!(error instanceof EngineError)) throw error;
-      refusal ??= error;
+      if (!hasCode(error, "exhausted")) throw error;
     }
   }
-  if (refusal === undefined) return undefined;
-  if (refusal.code !== "exhausted") throw refusal;
-  // compat: no available IPv4 addresses on this network's address pools: NAME (ID)
-  throw new EngineError("exhausted", `${refusal.message}: ${network.spec.name} (${network.id})`, { cause: refusal });
+  return undefined;
+}
+
+function sharedGateway(pools: readonly IpamPool[], claims: AddressClaims): Assigned | undefined {
+  const gateways = pools.flatMap(({ gateway }) => gateway ?? []);
+  return firstAvailable(pools.flatMap(withSharedGateway), gateways, claims);
+}
+
+function useOf({ subnet, ipRange, gateway, auxiliary }: IpamPool, isTaken: (ip: IpAddress) => boolean): AddressUse {
+  const kept = new Set([gateway, ...Object.values(auxiliary)]);
+  return { subnet, range: ipRange, isTaken: (ip) => kept.has(ip) || isTaken(ip) };
+}
+
+function assignedIn({ subnet, gateway, auxiliary }: IpamPool, address: IpAddress): Assigned {
+  const override = auxiliary[familyOf(address) === 4 ? "DefaultGatewayIPv4" : "DefaultGatewayIPv6"];
+  return { address: { address, prefix: subnet.prefix }, gateway: override ?? gateway };
 }
 
 /**

@@ -106,6 +106,14 @@ function chooseAddress(
   throw new EngineError("exhausted", `no available IPv${family} addresses on this network's address pools`);
 }
 
+/** Whether the address is free, and one of those that are given without a request. */
+export function isAssignable(use: AddressUse, address: IpAddress): boolean {
+  const span = assignable(use);
+  if (span === undefined || !contains(use.subnet, address)) return false;
+  const value = ipToBigInt(address);
+  return value >= span.first && value <= span.last && !use.isTaken(address);
+}
+
 function takeWanted(use: AddressUse, wanted: IpAddress): IpAddress {
   if (!contains(use.subnet, wanted)) {
     const message = `invalid address ${wanted}: It does not belong to any of this network's subnets`;

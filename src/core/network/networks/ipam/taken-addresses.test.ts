@@ -3,7 +3,7 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { formatCidr, type IpAddress, parseCidr } from "../../../../lib/base/ip.ts";
 import type { Endpoint } from "../../model/model.ts";
-import { testEndpoint, testNetwork, testRequest } from "../../testing/records.ts";
+import { testClaims, testEndpoint, testNetwork, testRequest } from "../../testing/records.ts";
 import { assignAddresses } from "./addresses.ts";
 import { TakenAddresses } from "./taken-addresses.ts";
 
@@ -21,7 +21,7 @@ test("whatever comes and goes, the lowest free address is given", async () => {
         if (act < 20 || held.length >= 29) continue;
         const own = new Set(held.map(({ ipv4 }) => ipv4?.address));
         const choose = (isTaken: (ip: IpAddress) => boolean, last?: IpAddress) =>
-          assignAddresses(network, testRequest("n"), isTaken, () => last).ipv4?.address ?? "";
+          assignAddresses(network, testRequest("n"), testClaims({ isTaken, fullUpTo: () => last })).ipv4?.address ?? "";
         const chosen = choose((ip) => taken.has(ip), taken.fullUpTo(subnet));
         assert.equal(
           chosen,
@@ -47,7 +47,8 @@ test("the thousandth address is found by looking at one", () => {
       looks++;
       return taken.has(ip);
     };
-    const { ipv4 } = assignAddresses(wide, testRequest("wide"), isTaken, (of) => taken.fullUpTo(of));
+    const claims = testClaims({ isTaken, fullUpTo: (of) => taken.fullUpTo(of) });
+    const { ipv4 } = assignAddresses(wide, testRequest("wide"), claims);
     assert.ok(ipv4);
     taken.add(testEndpoint(wide, ipv4.address));
     taken.gave(ipv4);

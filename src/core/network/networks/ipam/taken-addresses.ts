@@ -34,7 +34,7 @@ export class TakenAddresses {
       if (count > 1) this.#counts.set(cidr.address, count - 1);
       else {
         this.#counts.delete(cidr.address);
-        this.#isFree(cidr);
+        this.reopen(cidr);
       }
     }
   }
@@ -44,7 +44,8 @@ export class TakenAddresses {
     if (this.has(cidr.address)) this.#fullUpTo.set(subnetOf(cidr), cidr.address);
   }
 
-  #isFree(cidr: Cidr): void {
+  /** Notes that this address may be free again. */
+  reopen(cidr: Cidr): void {
     const full = this.fullUpTo(cidr);
     if (full === undefined) return;
     const value = ipToBigInt(cidr.address);
