@@ -68,7 +68,8 @@ export async function findLeaks(lab: TestLab, host: LabHost): Promise<readonly s
   const long = /\b([0-9a-f]{64})\b/g;
   const places: readonly (readonly [kind: string, text: string, id: RegExp, owners: readonly string[]])[] = [
     ["namespace", readdirSync(`${host.execRoot}/netns`).join("\n"), /^(?:1-|lb_)?([0-9a-z]{9,12})$/gm, living],
-    ["link", await inHost("ip", "-o", "link"), /weft:\w+\/(\w+)/g, living],
+    // The units below host/ last as long as weftd.
+    ["link", await inHost("ip", "-o", "link"), /weft:(?!host\/)\w+\/(\w+)/g, living],
     ["rule", await inHost("nft", "list", "ruleset"), /br-([0-9a-f]{12})/g, living],
     ["mount", ownLines(readFileSync("/proc/mounts", "utf8")).join("\n"), long, living],
     ["process", ownLines(processes).map(withoutStartingExec).join("\n"), long, living],
