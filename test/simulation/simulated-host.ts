@@ -310,7 +310,6 @@ export class SimulatedHost {
       node: () => activeNode,
       managing: () => manager && { control: manager.control, leaderClient: new LeaderClient({ ...manager, clock }) },
       clock,
-      log,
     });
     const room = await openNetworks(
       {

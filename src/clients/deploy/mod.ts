@@ -23,7 +23,7 @@ export {
 } from "./init/route.ts";
 export { type PublicPort, type SurveyedService, surveyServices } from "./init/survey.ts";
 export { listAddresses } from "./observe/addresses.ts";
-export { type DockerApi, orRefusal } from "./observe/docker-api.ts";
+export type { DockerApi } from "./observe/docker-api.ts";
 export { observeSwarm, type SwarmState } from "./observe/observe.ts";
 export { lastLogLines } from "./observe/task-log.ts";
 export { checkOneOff, selectForOneOff } from "./one-off/one-off.ts";
@@ -33,7 +33,7 @@ export { checkHandovers } from "./plan/handovers.ts";
 export { checkAtManager } from "./plan/manager-check.ts";
 export { findNewPorts, type NewPort } from "./plan/new-ports.ts";
 export { type Change, checkStack } from "./plan/plan.ts";
-export { type PreparedDeployment, type PrepareOptions, prepareDeployment } from "./plan/prepare.ts";
+export { type PreparedDeployment, prepareDeployment } from "./plan/prepare.ts";
 export { servicesToBuild } from "./plan/resolve-images.ts";
 export { checkRouteOpenings, formatRouteOpening } from "./plan/route-openings.ts";
 export { findServices, selectServices } from "./plan/selection.ts";

@@ -9,7 +9,7 @@ export { deleteData, describeDeletion } from "./delete-data.ts";
 export { releaseDockerNames, takeOverDropIn } from "./docker-names.ts";
 export { disablePurgeScript, purgeScript, removeDockerPackages } from "./docker-package.ts";
 export { readEnvironment, writeEnvironment } from "./environment.ts";
-export { findLeftovers, forgetContainers, killLeftovers } from "./leftovers.ts";
+export { findLeftovers, forgetContainers } from "./leftovers.ts";
 export { hostPaths, type Print } from "./model.ts";
 export { mountsBelow, unmountBelow } from "./mounts.ts";
 export {

@@ -5,4 +5,4 @@
 export { DaemonConnections } from "./daemon-connections.ts";
 export { withDockerRelay } from "./docker-relay.ts";
 export { ownSharingOptions, sharingOptions } from "./login.ts";
-export { PipeSocket, type Pipes, pipesOf } from "./pipe-socket.ts";
+export { PipeSocket, pipesOf } from "./pipe-socket.ts";

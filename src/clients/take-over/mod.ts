@@ -4,6 +4,6 @@
  */
 export { canGoBack, goBack } from "./back.ts";
 export { finish } from "./finish.ts";
-export type { DockerHost, Finding, NewState, Part } from "./parts.ts";
-export { checkTakeOver, formatReport, type TakeOverReport } from "./report.ts";
+export type { DockerHost } from "./parts.ts";
+export { checkTakeOver, formatReport } from "./report.ts";
 export { takeOver } from "./take.ts";

@@ -8,4 +8,4 @@ export { findingTitle } from "./finding-title.ts";
 export { lastHourLoss, linkText } from "./link-text.ts";
 export { backendState, encryptionNames, frontendTitle, hostTexts, layoutTexts } from "./network-text.ts";
 export { buildPage, readPage } from "./page-files.ts";
-export { type Dashboard, type DashboardOptions, openDashboard } from "./server.ts";
+export { openDashboard } from "./server.ts";

@@ -6,7 +6,6 @@
 export { hasAppArmor, openAppArmorProfile } from "./apparmor/profile.ts";
 export { profileName as appArmorProfileName } from "./apparmor/text.ts";
 export {
-  type BuildCache,
   type BuildClient,
   type BuildContext,
   BuildError,
@@ -51,14 +50,7 @@ export {
   withDefaultPrivileges,
   withDefaultUlimits,
 } from "./container-defaults.ts";
-export {
-  type Containerd,
-  type ContainerdOptions,
-  type ContainerdProcess,
-  type ContainerdProcessOptions,
-  openContainerd,
-  startContainerd,
-} from "./containerd/mod.ts";
+export { type Containerd, type ContainerdProcess, openContainerd, startContainerd } from "./containerd/mod.ts";
 export { checkSettings } from "./containers/check-settings.ts";
 export type { ContainersOptions } from "./containers/components.ts";
 export type { HostContainers } from "./containers/host-containers.ts";
@@ -66,7 +58,7 @@ export { findMissingFiles, type MissingFiles } from "./containers/missing-files.
 export { generateName, isGeneratedName, parseContainerName } from "./containers/names.ts";
 export { openContainers } from "./containers/open.ts";
 export { Placeholders } from "./containers/placeholders.ts";
-export { WrittenLayers, type WrittenLayersDeps } from "./containers/written-layers.ts";
+export { WrittenLayers } from "./containers/written-layers.ts";
 export type * from "./engine.ts";
 export { InsideDirectory, openOfProcess, type RunningContainer } from "./files/inside.ts";
 export {
@@ -77,14 +69,7 @@ export {
   isDiskFilling,
   reserveFreeSpace,
 } from "./free-space.ts";
-export {
-  type Health,
-  type HealthSpec,
-  type HealthStatus,
-  healthName,
-  isProbed,
-  type ProbeResult,
-} from "./health/model.ts";
+export { type HealthSpec, healthName, isProbed } from "./health/model.ts";
 export {
   authBody,
   blobFile,
@@ -149,7 +134,7 @@ export {
   withIdentity,
   withoutFiles,
 } from "./volumes/model.ts";
-export { openVolumes, type VolumesOptions } from "./volumes/open.ts";
+export { openVolumes } from "./volumes/open.ts";
 export { fileName as volumeRecordFile } from "./volumes/record-file.ts";
 export { isRsyncPass, type RsyncConnection, type RsyncPass } from "./volumes/rsync.ts";
 export type { StagedVolume } from "./volumes/staging.ts";

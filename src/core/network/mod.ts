@@ -13,7 +13,6 @@ export {
 export { bypassingPorts, testBeforeObeying } from "./diagnostics/reach/before-obeying.ts";
 export type { FirewallReport, PortReport } from "./diagnostics/reach/explain.ts";
 export { type PlannedPort, plannedPortAt } from "./diagnostics/reach/probe.ts";
-export type { Reach } from "./diagnostics/reach/reach.ts";
 export type { NetworkReader } from "./diagnostics/readings/mod.ts";
 export type { TableUsage } from "./diagnostics/table-usage.ts";
 export { localDomain, type Upstream } from "./dns/dns.ts";
@@ -46,7 +45,7 @@ export type { Claim, EndpointWarnings, NetworkInspector } from "./interfaces/ins
 export type { ClosedHostPort, NetworkMember, Networks } from "./interfaces/networks.ts";
 export type { NodeNetworks } from "./interfaces/node.ts";
 export { checkConfiningLabels } from "./labels/confining.ts";
-export { addressGatewayName, egressOf } from "./labels/egress.ts";
+export { egressOf } from "./labels/egress.ts";
 export { namedPorts } from "./labels/service-port.ts";
 export {
   affinityLabelOf,
@@ -64,7 +63,7 @@ export { bareSandbox, isShortIdPrefix, meshPortsOf, plainEndpoint, unlessIdPrefi
 export { type Identity, type Owner, type ServiceWorkload, type Workload, workloadSchema } from "./model/owner.ts";
 export { cidrSchema, endpointRequestSchema, networkSchema } from "./model/record-schemas.ts";
 export { connectsHosts, ingressSandboxId } from "./model/scope.ts";
-export type { ServiceSettings, SettingsUpdate } from "./model/service-settings.ts";
+export type { ServiceSettings } from "./model/service-settings.ts";
 export type * from "./model/swarm.ts";
 export { effectsOf, receiversOf, takesConnections } from "./model/task-traffic.ts";
 export { networkCodec } from "./networks/catalogue/records.ts";
@@ -85,9 +84,8 @@ export * from "./policy/mod.ts";
 export { EndpointSettingsError } from "./sandbox/check-endpoint.ts";
 export type { SubnetOverlap } from "./sandbox/check-subnets.ts";
 export { hostNamespacePath } from "./sandbox/sandboxes.ts";
-export type { FollowedServices, ServiceFollower } from "./services/followers.ts";
+export type { FollowedServices } from "./services/followers.ts";
 export { replacementHoldMs } from "./services/held-services.ts";
 export type { ServiceState } from "./services/service-table.ts";
-export { type FakeNetworksOptions, noListeners, noPeers, noSwarm, openFakeNetworks } from "./testing/fake.ts";
+export { noListeners, noPeers, openFakeNetworks } from "./testing/fake.ts";
 export { type NetworkModule, openNetworks } from "./wiring/open.ts";
-export type { NetworksOptions } from "./wiring/options.ts";

@@ -59,10 +59,6 @@ export class Path {
     return this.answeredAt !== undefined && this.misses === 0;
   }
 
-  get isWaiting(): boolean {
-    return this.#waitingSince !== undefined;
-  }
-
   /** Whether traffic may move here. */
   isFresh(now: Instant): boolean {
     return this.isSound && now - (this.answeredAt ?? 0) < freshMs;

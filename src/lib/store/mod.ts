@@ -3,7 +3,7 @@
  * records and prefixes.
  */
 
-export { Collection, envelopeSchema, type RecordCodec, type Stored } from "./collection.ts";
+export { Collection, envelopeSchema, type RecordCodec } from "./collection.ts";
 export { copySqliteStore } from "./copy.ts";
 export { MemoryStore } from "./fake.ts";
 export { engineId, sealKey } from "./identity-files.ts";

@@ -13,7 +13,7 @@ export { type Listener, socketPathsOf, type TlsFiles } from "./listener.ts";
 export type { ApiModules, ApiSettings } from "./modules.ts";
 export { parseContainer } from "./parse/container.ts";
 export { taskHandlers } from "./routes/remote-tasks/handlers.ts";
-export { type Api, type ApiOptions, openApi } from "./server.ts";
+export { type Api, openApi } from "./server.ts";
 export { serviceWithLocalIds } from "./shapes/local-network-ids.ts";
 export { serviceSpecJson } from "./shapes/service.ts";
 export { activatedDescriptors, unixSocketPath } from "./socket-activation.ts";

@@ -22,7 +22,6 @@ export { previousTasks, type ReleasesView, runningTasks, switched } from "./orch
 export { blueGreenNotes, blueGreenWarnings } from "./orchestrator/blue-green-label.ts";
 export { differsFromService } from "./orchestrator/dirty.ts";
 export { isPaused, scheduleWarnings } from "./orchestrator/schedule-labels.ts";
-export { startsFirst } from "./orchestrator/shutdowns.ts";
 export { replicasOf, stateSinceMs } from "./orchestrator/slots.ts";
 export { pausedUpdateWarnings } from "./orchestrator/update-failure.ts";
 export { isOwn } from "./orchestrator/update-progress.ts";

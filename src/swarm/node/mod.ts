@@ -4,7 +4,6 @@
  */
 
 export { type ImportedMember, storeImportedMember } from "./imported-member.ts";
-export type { SwarmOptions } from "./swarm-options.ts";
 export { mountJson, type TaskEngine } from "./tasks/mod.ts";
 
 import type { Gossip } from "../../core/gossip/mod.ts";

@@ -22,7 +22,6 @@ function networksOf(role: "manager" | "worker", agent?: object, clock = systemCl
     node: () => node,
     managing: () => undefined,
     clock,
-    log: silentLog,
   });
 }
 
@@ -55,7 +54,7 @@ test("attachments stay in use when the node's work begins again, as at a new add
     return { worker: { claims }, agent: { aloneMs: 0 }, signal } as unknown as ActiveNode;
   };
   let node = openNode();
-  const options = { managing: () => undefined, clock: systemClock, log: silentLog };
+  const options = { managing: () => undefined, clock: systemClock };
   const networks = new ClusterNetworks({ ...options, role: () => "worker", node: () => node });
   await networks.keepOnly(new Set(["kept", "detached"]));
   await networks.detach("detached");

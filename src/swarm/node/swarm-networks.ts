@@ -5,7 +5,6 @@ import type { DataPath, Network, NetworkSpec, Reattachment, SwarmNetworks } from
 import type { Clock } from "../../lib/base/clock.ts";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
 import type { Cidr, IpAddress } from "../../lib/base/ip.ts";
-import type { Log } from "../../lib/base/log.ts";
 import type { Network as NetworkObject } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { noLeader, type RunningManager } from "../manager/mod.ts";
 import { defaultDataPathPort } from "../shared/defaults.ts";
@@ -44,7 +43,6 @@ export interface SwarmNetworksOptions {
   readonly hasTunnels?: () => boolean;
   readonly isTunnelAddress?: (address: IpAddress) => boolean;
   readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** The cluster's networks, as this host's network module sees them. */

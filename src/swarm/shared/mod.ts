@@ -63,7 +63,7 @@ export { labelledPortsOf, limitedPortWarnings, limitOf } from "./limited-ports.t
 export { localAddressTowards } from "./local-address.ts";
 export type { NetworkUpdate } from "./network-update.ts";
 export { nameOfNode } from "./node-name.ts";
-export { hasCapability, newCapabilities, runsDockerd, runsWeft } from "./node-release.ts";
+export { runsDockerd, runsWeft } from "./node-release.ts";
 export type * from "./node-streams.ts";
 export { canTakeOverPorts } from "./port-takeover.ts";
 export * from "./records/kind.ts";
@@ -139,7 +139,6 @@ export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export { isRollback, isUpdatePaused } from "./state/update-state.ts";
 export type * from "./swarm.ts";
-export { refusal } from "./texts.ts";
 export { unsupportedNodesWarning } from "./unsupported-nodes.ts";
 export { isLeftOut, maxIntervalMs, minIntervalMs, writtenVolumesOf } from "./volumes/backup-labels.ts";
 export type { BackupItem, BackupOverview, BackupStatus, BackupVolume } from "./volumes/backups.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { checkResources } from "./check.ts";
-import { countCpus, parseCpuList } from "./cpu-list.ts";
+import { parseCpuList } from "./cpu-list.ts";
 import { completeCgroups } from "./fake.ts";
 import { type CgroupFacts, noLimits, type Resources } from "./model.ts";
 import { ociResources, updatedLimits } from "./oci.ts";
@@ -113,8 +113,6 @@ test("ociResources() looks devices up and says nothing of what was not requested
 test("lists of processors", async () => {
   assert.deepEqual([...(parseCpuList("0-2,5") ?? [])], [0, 1, 2, 5]);
   for (const bad of ["a", "1-", "3-1", "1,,2", "99999", "0-99999"]) assert.equal(parseCpuList(bad), undefined, bad);
-  assert.equal(countCpus("0-3\n", 1), 4);
-  assert.equal(countCpus("", 7), 7);
   await fc.assert(
     fc.property(fc.string(), (text) => (parseCpuList(text)?.size ?? 0) <= 8192 * Math.max(1, text.length)),
   );

@@ -12,9 +12,3 @@ export function parseCpuList(text: string): ReadonlySet<number> | undefined {
   }
   return out;
 }
-
-/** The number of entries in a list, or `fallback` for an empty or invalid one. */
-export function countCpus(text: string, fallback: number): number {
-  const size = parseCpuList(text.trim())?.size ?? 0;
-  return size === 0 ? fallback : size;
-}

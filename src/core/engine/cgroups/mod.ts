@@ -7,7 +7,7 @@ export { cgroupFacts } from "./facts.ts";
 export { completeCgroups } from "./fake.ts";
 export type { DeviceLimitKind } from "./model.ts";
 export { type CgroupFacts, type DeviceLimit, noLimits, type Resources } from "./model.ts";
-export { type BlockDevice, type OciLimits, ociResources, updatedLimits } from "./oci.ts";
+export { type OciLimits, ociResources, updatedLimits } from "./oci.ts";
 export { readInterfaces, readStatistics } from "./read.ts";
 export type { ContainerStatistics } from "./statistics.ts";
 export { enforceableLimits } from "./unsupported.ts";

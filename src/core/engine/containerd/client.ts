@@ -15,7 +15,6 @@ import { Events } from "../../../lib/wire/gen/github.com/containerd/containerd/a
 import { Images } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/images/v1/images_pb.ts";
 import { Introspection } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/introspection/v1/introspection_pb.ts";
 import { Leases } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/leases/v1/leases_pb.ts";
-import { Namespaces } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/namespaces/v1/namespace_pb.ts";
 import { Snapshots } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/snapshots/v1/snapshots_pb.ts";
 import { Tasks } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/tasks/v1/tasks_pb.ts";
 import { Version } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/version/v1/version_pb.ts";
@@ -34,7 +33,6 @@ export interface Containerd extends AsyncDisposable {
   readonly images: Client<typeof Images>;
   readonly introspection: Client<typeof Introspection>;
   readonly leases: Client<typeof Leases>;
-  readonly namespaces: Client<typeof Namespaces>;
   readonly snapshots: Client<typeof Snapshots>;
   readonly tasks: Client<typeof Tasks>;
   readonly version: Client<typeof Version>;
@@ -148,7 +146,6 @@ function clientsOver(connection: Connection, leaseId: string | undefined): Conta
     images: createClient(Images, transport),
     introspection,
     leases: createClient(Leases, transport),
-    namespaces: createClient(Namespaces, transport),
     snapshots: createClient(Snapshots, transport),
     tasks: withFallbacks(createClient(Tasks, transport), connection),
     version: createClient(Version, transport),

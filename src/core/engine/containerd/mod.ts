@@ -4,7 +4,6 @@
  */
 export {
   type Containerd,
-  type ContainerdOptions,
   hasShimEnded,
   isAlreadyExists,
   isFailedPrecondition,
@@ -15,5 +14,5 @@ export {
   rawMessage,
 } from "./client.ts";
 export type { ContentWrite, WriteRequest } from "./content-write.ts";
-export { type ContainerdProcess, type ContainerdProcessOptions, startContainerd } from "./process.ts";
+export { type ContainerdProcess, startContainerd } from "./process.ts";
 export { prepareTransientUnit, serviceCgroup } from "./transient-unit.ts";

@@ -4,7 +4,7 @@
  */
 export { createdMs } from "./age.ts";
 export { decompress, detectCompression } from "./archive.ts";
-export type { BuiltImage, BuiltLayer, LayerArchive, OpenLayers } from "./built-layers.ts";
+export type { BuiltImage, BuiltLayer, LayerArchive } from "./built-layers.ts";
 export { chainIds, decodeConfig, decodeManifest, digestOf, mediaTypes } from "./codec.ts";
 export { diffContainer, readOnlyMounts } from "./container-layer.ts";
 export { openBlob, streamBlob } from "./content.ts";
@@ -15,9 +15,7 @@ export {
   blobFile,
   detachBlobs,
   type LinkedContent,
-  type LinkedImage,
   LinkedImages,
-  type LinkedImagesDeps,
   type LinkedLayer,
   recordMovedLinks,
 } from "./linked-layers.ts";

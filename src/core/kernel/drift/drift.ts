@@ -61,11 +61,6 @@ export class Drift implements AsyncDisposable {
     this.#mark(doubted, lost);
   }
 
-  /** Resolves when everything that is known to be wrong has been tried once more. For tests. */
-  async settled(): Promise<void> {
-    while (this.#working !== undefined) await this.#working;
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort(new Error("closed"));
     for (const timer of [...this.#waiting.values(), ...this.#timers]) timer[Symbol.dispose]();

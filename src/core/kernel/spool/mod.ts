@@ -4,4 +4,4 @@
  */
 
 export { freeBeginning, hasWriter } from "./spool-file.ts";
-export { type FileChange, FileWatch } from "./watch.ts";
+export { FileWatch } from "./watch.ts";

@@ -4,7 +4,7 @@
  */
 export { EtcdClient, encode } from "./client.ts";
 export { type Elected, Election, leaderKey } from "./election.ts";
-export { type EtcdCluster, EtcdMember } from "./member.ts";
+export { EtcdMember } from "./member.ts";
 export { findEtcds, mayJoin, newestOf } from "./program.ts";
 export { monitorQuota, reclaimSpace } from "./quota.ts";
 export { SharedStore } from "./shared-store.ts";

@@ -5,7 +5,7 @@
  */
 
 export { overlayNamespace, subnetRoutes, unfilteredBridges } from "./desired.ts";
-export { type OverlayDeps, type OverlayDriver, openOverlayDriver } from "./driver.ts";
+export { type OverlayDriver, openOverlayDriver } from "./driver.ts";
 export { cannotEncrypt } from "./encryption/mod.ts";
 export type { GuardedOverlay, SenderGuard } from "./installed-overlay.ts";
 export { carriesIpv6, ipv6For, minIpv6MtuBytes } from "./ipv6.ts";

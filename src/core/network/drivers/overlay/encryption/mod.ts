@@ -5,4 +5,3 @@
  */
 export { cannotEncrypt, Encryption } from "./encryption.ts";
 export type { NetworkSecurity } from "./network-security.ts";
-export type { SecuredNetwork } from "./report.ts";
