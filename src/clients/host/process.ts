@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
 import { fetchText } from "../../lib/base/http-client.ts";
-import { hasErrno, ifNotShown, ifUnreadable, isMissing } from "../../lib/base/missing.ts";
+import { hasErrno, ifNotShown, ifUnreadable, isMissing, unless } from "../../lib/base/missing.ts";
 import { readCommandLines } from "../../lib/base/process-memory.ts";
 
 /** A command that survives this process. `ended` aborts when it ends. */
@@ -158,13 +158,8 @@ export function commandOf(pid: number): readonly string[] {
 
 /** Finds the processes in the network namespace that is bound to `path`. */
 export async function processesInNamespace(path: string): Promise<readonly number[]> {
-  let wanted: number;
-  try {
-    wanted = statSync(path).ino;
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-    return [];
-  }
+  const wanted = unless(isMissing, () => statSync(path).ino);
+  if (wanted === undefined) return [];
   const found = await Promise.all(
     (await allPids()).map(async (pid) => {
       const link = await readlink(`/proc/${pid}/ns/net`).catch(ifNotShown(""));

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import type { KernelObject, Netns } from "../../core/kernel/mod.ts";
 import { EngineError } from "../../lib/base/errors.ts";
 import {
@@ -11,6 +10,7 @@ import {
   parseMac,
   tryParseCidr,
 } from "../../lib/base/ip.ts";
+import { readOrUndefined } from "../../lib/base/read-text.ts";
 import { gatewayOf, labPrefixLength, usualSubnet } from "./subnets.ts";
 
 /** The names and directories of a lab. Labs with different names are independent. */
@@ -83,12 +83,8 @@ export function subnetFile({ dataDirectory }: Pick<Lab, "dataDirectory">): strin
 }
 
 function subnetIn(dataDirectory: string): Cidr | undefined {
-  try {
-    return tryParseCidr(readFileSync(subnetFile({ dataDirectory }), "utf8").trim());
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  const text = readOrUndefined(subnetFile({ dataDirectory }));
+  return text === undefined ? undefined : tryParseCidr(text.trim());
 }
 
 export function labHost(lab: Lab, number: number): LabHost {

@@ -1,4 +1,4 @@
-import { EngineError, type ErrorCode, hasCode, messageOf } from "../base/errors.ts";
+import { EngineError, type ErrorCode, ifNotFound, messageOf } from "../base/errors.ts";
 
 /** The only table from kinds of errors to HTTP status codes. */
 export const statuses: Readonly<Record<ErrorCode, number>> = {
@@ -43,10 +43,5 @@ export function invalid(message: string): EngineError {
 }
 
 export async function unlessMissing<T>(lookup: Promise<T>): Promise<T | undefined> {
-  try {
-    return await lookup;
-  } catch (error) {
-    if (hasCode(error, "not-found")) return undefined;
-    throw error;
-  }
+  return await lookup.catch(ifNotFound(undefined));
 }

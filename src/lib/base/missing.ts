@@ -31,6 +31,16 @@ export function isUnreadable(error: unknown): boolean {
   return error instanceof Error && "syscall" in error;
 }
 
+/** The result of a synchronous call; undefined if it fails with an expected error. */
+export function unless<T>(isExpected: (error: unknown) => boolean, call: () => T): T | undefined {
+  try {
+    return call();
+  } catch (error) {
+    if (isExpected(error)) return undefined;
+    throw error;
+  }
+}
+
 function fallbackIf(isExpected: (error: unknown) => boolean) {
   return <T>(fallback: T) =>
     (error: unknown): T => {

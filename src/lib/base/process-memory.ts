@@ -5,10 +5,11 @@
  */
 
 import { execFile, spawnSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { EngineError, messageOf } from "./errors.ts";
 import { isNotShown } from "./missing.ts";
 import { environmentFor } from "./program-environment.ts";
+import { readUnless } from "./read-text.ts";
 
 const childOptions = { env: environmentFor("tool"), killSignal: "SIGKILL", maxBuffer: 64 << 20 } as const;
 
@@ -20,12 +21,7 @@ interface ReadOptions {
 
 /** The first 15 characters of the name of a process's program; undefined if it has ended. */
 export function processName(pid: number): string | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/comm`, "utf8").trimEnd();
-  } catch (error) {
-    if (!isNotShown(error)) throw error;
-    return undefined;
-  }
+  return readUnless(isNotShown, `/proc/${pid}/comm`)?.trimEnd();
 }
 
 /**

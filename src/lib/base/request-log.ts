@@ -1,5 +1,6 @@
 // Reads the lines that HTTP proxies log. http-routing/haproxy/access-log.ts has their format.
 import * as z from "zod";
+import { parseJson } from "./json.ts";
 
 /** A connection whose TLS ends at the task has no method, path or status. */
 const schema = z.object({
@@ -21,11 +22,7 @@ export const proxySlot = "proxy";
 
 /** Undefined for other lines, such as the proxy's own errors. */
 export function parseLoggedRequest(line: string): LoggedRequest | undefined {
-  try {
-    return schema.parse(JSON.parse(line));
-  } catch {
-    return undefined;
-  }
+  return schema.safeParse(parseJson(line)).data;
 }
 
 /** Whether HAProxy reports a connection that failed before its first request, as those of scanners and TCP health checks do. */

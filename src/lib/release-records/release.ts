@@ -1,6 +1,7 @@
 // The stored form of a release of `weft deploy`: a config, which clients write and managers read.
 import { gunzipSync } from "node:zlib";
 import * as z from "zod";
+import { parseJson } from "../base/json.ts";
 import { releaseLabels } from "../base/labels/release.ts";
 
 /** A service's id, and its version before the update. */
@@ -24,11 +25,7 @@ export type ReleaseProgress = z.infer<typeof progressSchema>;
 /** Undefined after a success, and for clients up to 0.5.0. */
 export function parseReleaseProgress(labels: Readonly<Record<string, string>>): ReleaseProgress | undefined {
   const text = labels[releaseLabels.progress];
-  try {
-    return text === undefined ? undefined : progressSchema.parse(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
+  return text === undefined ? undefined : progressSchema.safeParse(parseJson(text)).data;
 }
 
 const keptReleases = 5;

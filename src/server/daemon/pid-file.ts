@@ -2,7 +2,7 @@ import { readdirSync, readlinkSync, realpathSync } from "node:fs";
 import { mkdir, open, readFile, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
-import { ifMissing, isNotShown } from "../../lib/base/missing.ts";
+import { ifMissing, isNotShown, unless } from "../../lib/base/missing.ts";
 import { dockerdIn, weftdIn } from "../../lib/base/weftd-process.ts";
 
 /**
@@ -63,22 +63,9 @@ function livingOwner(path: string): number | undefined {
 }
 
 function openFiles(pid: number): readonly string[] {
-  try {
-    return readdirSync(`/proc/${pid}/fd`).flatMap((fd) => linkOf(`/proc/${pid}/fd/${fd}`) ?? []);
-  } catch (error) {
-    if (!isNotShown(error)) throw error;
-    return []; // The process has ended.
-  }
-}
-
-/** The path of an open file; undefined if it was closed meanwhile. */
-function linkOf(path: string): string | undefined {
-  try {
-    return readlinkSync(path);
-  } catch (error) {
-    if (!isNotShown(error)) throw error;
-    return undefined;
-  }
+  // The process may end meanwhile, or close a file.
+  const descriptors = unless(isNotShown, () => readdirSync(`/proc/${pid}/fd`)) ?? [];
+  return descriptors.flatMap((fd) => unless(isNotShown, () => readlinkSync(`/proc/${pid}/fd/${fd}`)) ?? []);
 }
 
 async function release(path: string): Promise<void> {

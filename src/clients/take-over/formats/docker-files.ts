@@ -1,10 +1,11 @@
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
 import { parseForeignJson } from "../../../lib/base/json.ts";
 import { pathExists } from "../../../lib/base/missing.ts";
+import { readOrUndefined } from "../../../lib/base/read-text.ts";
 import { bucketAt, readBbolt } from "../../../lib/wire/bbolt/bbolt.ts";
 import { anything, flag, integer, text, textMap, texts } from "../../../lib/wire/json/go-fields.ts";
 
@@ -232,12 +233,7 @@ export function namesIn(directory: string, pattern: RegExp): readonly string[] {
 }
 
 export function readText(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8").trim();
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  return readOrUndefined(path)?.trim();
 }
 
 export function readJson<T>(path: string, schema: z.ZodType<T>): T | undefined {

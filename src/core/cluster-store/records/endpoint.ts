@@ -8,6 +8,7 @@ import {
   parseIp,
   parseMac,
 } from "../../../lib/base/ip.ts";
+import { parseJson } from "../../../lib/base/json.ts";
 
 /** A container's place on a network, as the store has it. The record has everything that other hosts need. */
 export interface EndpointRecord {
@@ -101,11 +102,7 @@ const countJson = z.object({ Count: z.int() });
 
 /** A missing or damaged value counts as 0, so that containers can come and go, and the audit can repair it. */
 export function decodeCount(value: string | undefined): number {
-  try {
-    return value === undefined ? 0 : countJson.parse(JSON.parse(value)).Count;
-  } catch {
-    return 0;
-  }
+  return countJson.safeParse(parseJson(value ?? "")).data?.Count ?? 0;
 }
 
 export function encodeCount(count: number): string {

@@ -1,12 +1,12 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { spawn } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { EngineError } from "../../../lib/base/errors.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { isUnreadable } from "../../../lib/base/missing.ts";
 import { environmentFor } from "../../../lib/base/program-environment.ts";
-import { readOrUndefined } from "../../../lib/base/read-text.ts";
+import { readOrUndefined, readUnless } from "../../../lib/base/read-text.ts";
 import { findProfileFile, type ProfileSource, readTemplate } from "./source.ts";
 import { type AppArmorHost, builtInProfile, profileName } from "./text.ts";
 
@@ -92,10 +92,5 @@ async function load({ name, text }: ProfileSource, log: Log): Promise<void> {
 }
 
 function readText(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    if (!isUnreadable(error)) throw error;
-    return "";
-  }
+  return readUnless(isUnreadable, path) ?? "";
 }

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { isMissing } from "../../../lib/base/missing.ts";
+import { isMissing, unless } from "../../../lib/base/missing.ts";
 import type { CgroupFacts } from "./model.ts";
 
 const root = "/sys/fs/cgroup";
@@ -72,10 +72,5 @@ function numbers(cpus: string, memoryNodes: string): Pick<CgroupFacts, "cpuCount
 }
 
 function text(path: string): string {
-  try {
-    return readFileSync(`${root}/${path}`, "latin1").trim();
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-    return "";
-  }
+  return unless(isMissing, () => readFileSync(`${root}/${path}`, "latin1"))?.trim() ?? "";
 }

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
-import { isNotShown } from "../../../lib/base/missing.ts";
+import { ifNotShown } from "../../../lib/base/missing.ts";
 import {
   type CgroupFiles,
   type ContainerStatistics,
@@ -110,10 +110,5 @@ async function readAll(files: readonly (readonly [name: string, path: string])[]
 }
 
 async function read(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, "utf8");
-  } catch (error) {
-    if (!isNotShown(error)) throw error;
-    return undefined;
-  }
+  return await readFile(path, "utf8").catch(ifNotShown(undefined));
 }

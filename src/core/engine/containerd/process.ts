@@ -11,6 +11,7 @@ import { isMissing, isNotShown } from "../../../lib/base/missing.ts";
 import { readProcessMemory } from "../../../lib/base/process-memory.ts";
 import { environmentFor } from "../../../lib/base/program-environment.ts";
 import { replacedProgram } from "../../../lib/base/programs.ts";
+import { readUnless } from "../../../lib/base/read-text.ts";
 import { Scope } from "../../../lib/base/scope.ts";
 import { Wakeup } from "../../../lib/base/wakeup.ts";
 import { watchExit } from "../../kernel/mod.ts";
@@ -296,13 +297,9 @@ class Supervisor implements ContainerdProcess {
 
   /** The process of the pid file, if it is alive and `isFromContainerd` accepts a word of its command line. */
   async #pidOf(isFromContainerd: (word: string) => boolean): Promise<number | undefined> {
-    let pid: number;
-    try {
-      pid = Number(readFileSync(this.#pidPath, "utf8"));
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-      return undefined;
-    }
+    const text = readUnless(isMissing, this.#pidPath);
+    if (text === undefined) return undefined;
+    const pid = Number(text);
     const words = (await readProcessMemory(pid, "cmdline")).split("\0");
     return words.some(isFromContainerd) && isAlive(pid) ? pid : undefined;
   }

@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as z from "zod";
-import { EngineError, hasCode } from "../../../lib/base/errors.ts";
+import { EngineError, ifNotFound } from "../../../lib/base/errors.ts";
 import { shortId } from "../../../lib/base/ids.ts";
 import { checkStored, schemaOf } from "../../../lib/base/stored-json.ts";
 import type { Collection, RecordCodec } from "../../../lib/store/mod.ts";
@@ -216,11 +216,7 @@ async function releaseVolumes(volumes: HostVolumes, names: readonly string[], co
 async function checkNetworks(networks: ContainerNetworks, spec: ContainerSpec): Promise<void> {
   const mode = spec.networkMode === "host" ? "host" : "private";
   for (const endpoint of endpointsOf(spec)) {
-    try {
-      await checkEndpoint(networks, { mode, endpoint, spec });
-    } catch (error) {
-      if (!hasCode(error, "not-found")) throw error;
-    }
+    await checkEndpoint(networks, { mode, endpoint, spec }).catch(ifNotFound(undefined));
   }
 }
 

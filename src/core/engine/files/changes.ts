@@ -1,7 +1,7 @@
 import type { Stats } from "node:fs";
 import { hasErrno, isMissing } from "../../../lib/base/missing.ts";
 import { isOpaque } from "../../kernel/files/mod.ts";
-import { lstatSync, readdirSync, readlinkSync } from "./disk.ts";
+import { linkAt, lstatSync, readdirSync } from "./disk.ts";
 import type { FileChange } from "./model.ts";
 
 /** Mount points that the engine and the runtime create. They are not changes by the container. */
@@ -129,7 +129,7 @@ function differs({ upper, lower }: Walk, path: string, stat: Stats, old: Stats, 
     stat.rdev !== old.rdev ||
     (!isDirectory && stat.size !== old.size) ||
     (!ignoresTime && stat.mtimeMs !== old.mtimeMs) ||
-    (stat.isSymbolicLink() && linkOf(`${upper}${path}`) !== linkOf(`${lower}${path}`))
+    (stat.isSymbolicLink() && linkAt(`${upper}${path}`) !== linkAt(`${lower}${path}`))
   );
 }
 
@@ -144,14 +144,5 @@ function readDirectory(path: string): readonly string[] {
   } catch (error) {
     if (!isMissing(error) && !hasErrno(error, "ELOOP")) throw error;
     return [];
-  }
-}
-
-function linkOf(path: string): string {
-  try {
-    return readlinkSync(path);
-  } catch (error) {
-    if (!isMissing(error) && !hasErrno(error, "EINVAL")) throw error;
-    return "";
   }
 }

@@ -5,6 +5,7 @@
 import * as fs from "node:fs";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { pathOfName, textOfName } from "../../../lib/base/file-names.ts";
+import { hasErrno, isMissing, unless } from "../../../lib/base/missing.ts";
 import { changeDirectory, readNames } from "../../kernel/files/mod.ts";
 
 type Owner = readonly [uid: number, gid: number];
@@ -29,6 +30,12 @@ export const readdirSync = readNames;
 
 export function readlinkSync(path: string): string {
   return textOfName(fs.readlinkSync(pathOfName(path), "buffer"));
+}
+
+/** The target of a link; undefined if the path is missing, or is no link. */
+export function linkAt(path: string): string | undefined {
+  const isNoLink = (error: unknown) => isMissing(error) || hasErrno(error, "EINVAL");
+  return unless(isNoLink, () => readlinkSync(path));
 }
 
 /** The path after following all links. */

@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { writeFileAtomicSync } from "../../../lib/base/atomic-file.ts";
 import { isNotShown } from "../../../lib/base/missing.ts";
 import { openSocket } from "../../../lib/base/open-socket.ts";
+import { readUnless } from "../../../lib/base/read-text.ts";
 import { ConfinedPath } from "../../kernel/files/mod.ts";
 
 export interface RunningContainer {
@@ -30,12 +31,7 @@ export function openOfProcess({ id, pid }: RunningContainer, name: "root" | "ns/
 
 /** Whether the process exists and belongs to the container. */
 export function isInContainer({ id, pid }: RunningContainer): boolean {
-  try {
-    return readFileSync(`/proc/${pid}/cgroup`, "utf8").includes(id);
-  } catch (error) {
-    if (!isNotShown(error)) throw error;
-    return false;
-  }
+  return readUnless(isNotShown, `/proc/${pid}/cgroup`)?.includes(id) === true;
 }
 
 /** Flags to open a name without opening what it stands for (O_PATH), and without following a link. */

@@ -1,7 +1,6 @@
 import { closeSync, constants, fstatSync, readSync, type Stats } from "node:fs";
-import { hasErrno, isMissing } from "../../../lib/base/missing.ts";
 import { getXattr, listXattrs } from "../../kernel/files/mod.ts";
-import { lstatSync, openSync, readdirSync, readlinkSync } from "./disk.ts";
+import { linkAt, lstatSync, openSync, readdirSync } from "./disk.ts";
 import { encodeEntry, paddingOf, type TarEntry, type TarKind, tarEnd } from "./tar.ts";
 
 /** Writes bytes in order. Blocks until they are written. */
@@ -61,7 +60,7 @@ class Packer {
       gid: stat.gid,
       sizeBytes: kind === "file" ? stat.size : 0,
       mtimeSeconds: Math.floor(stat.mtimeMs / 1000),
-      linkName: kind === "symlink" ? readLink(path) : linkName,
+      linkName: kind === "symlink" ? (linkAt(path) ?? "") : linkName,
       device: isDevice ? { major: majorOf(stat.rdev), minor: minorOf(stat.rdev) } : { major: 0, minor: 0 },
       xattrs: kind === "link" ? new Map() : xattrsOf(path),
     };
@@ -131,15 +130,6 @@ function readDirectory(path: string): readonly string[] {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOENT" || code === "ENOTDIR") return [];
     throw error;
-  }
-}
-
-function readLink(path: string): string {
-  try {
-    return readlinkSync(path);
-  } catch (error) {
-    if (!isMissing(error) && !hasErrno(error, "EINVAL")) throw error;
-    return "";
   }
 }
 

@@ -1,7 +1,6 @@
 import type { Stats } from "node:fs";
 import { formatGoTime, nanoTimeOf } from "../../../lib/base/go-time.ts";
-import { hasErrno, isMissing } from "../../../lib/base/missing.ts";
-import { lstatSync, modifiedNs, readlinkSync } from "./disk.ts";
+import { linkAt, lstatSync, modifiedNs } from "./disk.ts";
 import type { PathStat } from "./model.ts";
 
 // The bits for the type of a file in Go's os.FileMode.
@@ -93,13 +92,4 @@ export function follow(path: string): string {
     pending = [...target.split("/"), ...pending];
   }
   return `/${resolved.join("/")}`;
-}
-
-function linkAt(path: string): string | undefined {
-  try {
-    return readlinkSync(path);
-  } catch (error) {
-    if (!isMissing(error) && !hasErrno(error, "EINVAL")) throw error;
-    return undefined;
-  }
 }

@@ -2,7 +2,7 @@
 import { closeSync, fstatSync, mkdirSync, readdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { isMissing } from "../../../lib/base/missing.ts";
+import { isMissing, unless } from "../../../lib/base/missing.ts";
 import { ConfinedPath, mountAt, mountFlags, unmountAt } from "../../kernel/files/mod.ts";
 
 /**
@@ -40,13 +40,7 @@ export function mountSubpath(volumePath: string, subpath: string, place: string)
 
 /** Removes the mounts of all subpaths of one user, who may be dead. */
 export function unmountSubpaths(directory: string): void {
-  let names: readonly string[];
-  try {
-    names = readdirSync(directory);
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-    return;
-  }
+  const names = unless(isMissing, () => readdirSync(directory)) ?? [];
   for (const name of names) {
     const place = join(directory, name);
     while (unmountAt(place, "lazily"));

@@ -1,6 +1,7 @@
-import { lstatSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { lstatSync, readdirSync, readFileSync } from "node:fs";
 import { arch, hostname, release } from "node:os";
 import { join } from "node:path";
+import { pathExists } from "../../../lib/base/missing.ts";
 import { cgroupFacts } from "../cgroups/mod.ts";
 import { capabilitiesOf } from "./capabilities.ts";
 import { deviceNumbers } from "./device-numbers.ts";
@@ -17,7 +18,7 @@ export function observeHost(): HostFacts {
     hostname: hostname(),
     capabilities: ownCapabilities(),
     cgroups: cgroupFacts(),
-    hasApparmor: exists("/sys/kernel/security/apparmor"),
+    hasApparmor: pathExists("/sys/kernel/security/apparmor"),
     throttlePaths: throttlePaths(),
     lastGroupId: lastGroupId(),
     get devices() {
@@ -28,7 +29,7 @@ export function observeHost(): HostFacts {
 
 function throttlePaths(): readonly string[] {
   const processors = "/sys/devices/system/cpu";
-  if (!exists(`${processors}/cpu0/thermal_throttle`)) return [];
+  if (!pathExists(`${processors}/cpu0/thermal_throttle`)) return [];
   const names = readdirSync(processors).filter((name) => /^cpu\d+$/.test(name));
   return names.map((name) => `${processors}/${name}/thermal_throttle`);
 }
@@ -44,7 +45,7 @@ export function ownCapabilities(): ReadonlySet<string> {
 
 /** The end of the range that begins at group 0 (user_namespaces(7)). Kernels without user namespaces have no file. */
 function lastGroupId(): number {
-  if (!exists("/proc/self/gid_map")) return 2 ** 32 - 2;
+  if (!pathExists("/proc/self/gid_map")) return 2 ** 32 - 2;
   return Number(/^ *0 +\d+ +(\d+)$/m.exec(readFileSync("/proc/self/gid_map", "latin1"))?.[1] ?? 1) - 1;
 }
 
@@ -63,8 +64,4 @@ function hostDevices(directory: string): readonly OciDevice[] {
     const type = stat.isBlockDevice() ? "b" : "c";
     return [{ type, path, major, minor, fileMode: stat.mode & 0o7777, uid: stat.uid, gid: stat.gid }];
   });
-}
-
-function exists(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false }) !== undefined;
 }

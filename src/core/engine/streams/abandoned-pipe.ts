@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { isNotShown, isUnreadable } from "../../../lib/base/missing.ts";
+import { isNotShown, isUnreadable, unless } from "../../../lib/base/missing.ts";
 import { shimOf } from "./shim.ts";
 
 const openForReading = "0";
@@ -28,10 +28,5 @@ export function abandonedPipe(containerId: string, initPid: number, stream: "std
 }
 
 function linkOf(path: string): string {
-  try {
-    return readlinkSync(path);
-  } catch (error) {
-    if (!isNotShown(error)) throw error;
-    return "";
-  }
+  return unless(isNotShown, () => readlinkSync(path)) ?? "";
 }

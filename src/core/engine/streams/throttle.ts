@@ -1,5 +1,5 @@
 import type { Clock } from "../../../lib/base/clock.ts";
-import { isUnreadable } from "../../../lib/base/missing.ts";
+import { isUnreadable, unless } from "../../../lib/base/missing.ts";
 import { sigkill } from "../signals.ts";
 import { shimOf } from "./shim.ts";
 
@@ -120,12 +120,7 @@ export function releaseShim(containerId: string, initPid: number): void {
 
 /** An error here would end weftd. Without the shim's pid, output is only not slowed down for a moment. */
 function findShim(containerId: string, initPid: number | undefined): number | undefined {
-  try {
-    return shimOf(containerId, initPid);
-  } catch (error) {
-    if (isUnreadable(error)) return undefined;
-    throw error;
-  }
+  return unless(isUnreadable, () => shimOf(containerId, initPid));
 }
 
 function signal(pid: number, which: NodeJS.Signals | number): void {

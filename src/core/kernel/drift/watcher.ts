@@ -1,6 +1,7 @@
-import { type FSWatcher, readFileSync, watch } from "node:fs";
+import { type FSWatcher, watch } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { DecodeError } from "../../../lib/base/errors.ts";
+import { readOrUndefined } from "../../../lib/base/read-text.ts";
 import { raiseDescriptor } from "../ffi/descriptors.ts";
 import { errno } from "../ffi/errno.ts";
 import { AF, bindSocket, closeFd, openSocketFd, SOCK, setSocketOption } from "../ffi/libc.ts";
@@ -190,10 +191,6 @@ export class DriftWatcher implements Disposable {
  * the host's namespace.
  */
 function isWritten(path: string, value: string): boolean {
-  try {
-    return readFileSync(path, "utf8").trim().split(/\s+/).join(" ") === value;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return true;
-    throw error;
-  }
+  const text = readOrUndefined(path);
+  return text === undefined || text.trim().split(/\s+/).join(" ") === value;
 }

@@ -1,5 +1,5 @@
 import { readFileSync, readlinkSync } from "node:fs";
-import { isUnreadable } from "../../../lib/base/missing.ts";
+import { isUnreadable, unless } from "../../../lib/base/missing.ts";
 import { loadLibrary } from "./library.ts";
 
 const MADV_DONTNEED = 4;
@@ -29,12 +29,8 @@ export class SpareMemory {
 
 /** This process's memory regions; empty if the kernel does not show them (CONFIG_PROC_PAGE_MONITOR). */
 function ownRegions(): readonly Region[] {
-  try {
-    return unchangedRegions(readFileSync("/proc/self/smaps", "utf8"), readlinkSync("/proc/self/exe"));
-  } catch (error) {
-    if (!isUnreadable(error)) throw error;
-    return [];
-  }
+  const read = () => unchangedRegions(readFileSync("/proc/self/smaps", "utf8"), readlinkSync("/proc/self/exe"));
+  return unless(isUnreadable, read) ?? [];
 }
 
 /**

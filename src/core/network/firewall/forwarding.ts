@@ -4,7 +4,7 @@ import { Hub } from "../../../lib/base/async.ts";
 import { writeFileAtomicSync } from "../../../lib/base/atomic-file.ts";
 import type { IpFamily } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
-import { isMissing } from "../../../lib/base/missing.ts";
+import { isMissing, unless } from "../../../lib/base/missing.ts";
 import { field, parseStored, schemaOf } from "../../../lib/base/stored-json.ts";
 import {
   addMark,
@@ -196,12 +196,7 @@ function readForwardingState(family: IpFamily): ForwardingState {
 }
 
 function list(directory: string): readonly string[] {
-  try {
-    return readdirSync(directory);
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-    return [];
-  }
+  return unless(isMissing, () => readdirSync(directory)) ?? [];
 }
 
 /** Identifies one boot and network namespace, because the kernel's settings last exactly as long. */

@@ -1,7 +1,7 @@
 // Switches backups on and off, and keeps the repository with its credentials in a secret of the swarm.
 
 import * as z from "zod";
-import { EngineError, hasCode } from "../../../lib/base/errors.ts";
+import { EngineError, hasCode, ifNotFound } from "../../../lib/base/errors.ts";
 import { formatGoDuration } from "../../../lib/base/go-values.ts";
 import { newSwarmId } from "../../../lib/base/ids.ts";
 import {
@@ -219,10 +219,6 @@ async function putSettings(
 
 async function storedPassword(deps: SwarmBackupDeps): Promise<string | undefined> {
   const settings = (await deps.swarm.control().backups())?.settings;
-  try {
-    return settings && (await readRepository(deps, settings)).reveal().password;
-  } catch (error) {
-    if (hasCode(error, "not-found")) return undefined;
-    throw error;
-  }
+  const repository = settings && (await readRepository(deps, settings).catch(ifNotFound(undefined)));
+  return repository?.reveal().password;
 }

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import type { ContainerList } from "../../../core/engine/mod.ts";
-import { EngineError, hasCode, messageOf } from "../../../lib/base/errors.ts";
+import { EngineError, hasCode, ifNotFound, messageOf } from "../../../lib/base/errors.ts";
 import { allVisible } from "../../../lib/base/foreign-text.ts";
 import { describeMissingNodes } from "../../../lib/problems/mod.ts";
 import { EdgeCalls } from "../../../lib/wire/gen/node_edge_pb.ts";
@@ -95,12 +95,8 @@ async function searchNodes(deps: LocateDeps, term: string, signal: AbortSignal):
       service: EdgeCalls,
       nodes: ({ id }) => id !== own,
       async ask(client, until, node) {
-        try {
-          return [await findRemote(client, { node, term }, until)];
-        } catch (error) {
-          if (hasCode(error, "not-found")) return [];
-          throw error;
-        }
+        const target = await findRemote(client, { node, term }, until).catch(ifNotFound(undefined));
+        return target === undefined ? [] : [target];
       },
     },
     signal,

@@ -1,7 +1,7 @@
 import { type Network, type Networks, peerZone } from "../../../core/network/mod.ts";
 import { isPublicKey } from "../../../core/underlay/mod.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
-import { EngineError, hasCode } from "../../../lib/base/errors.ts";
+import { EngineError, ifNotFound } from "../../../lib/base/errors.ts";
 import { allVisible } from "../../../lib/base/foreign-text.ts";
 import { type Cidr, familyOf, formatCidr, formatHostPort, networkOf, tryParseCidr } from "../../../lib/base/ip.ts";
 import { EdgeCalls } from "../../../lib/wire/gen/node_edge_pb.ts";
@@ -107,9 +107,7 @@ export class Peers {
     if (!isManager) return name;
 
     const known = reachedSubnetsOf(joined).map(formatCidr);
-    const network = await this.#deps.findNetwork(id).catch((error: unknown) => {
-      if (!hasCode(error, "not-found")) throw error;
-    });
+    const network = await this.#deps.findNetwork(id).catch(ifNotFound(undefined));
     if (network === undefined) return `${name} (removed)`;
     const present = peerNetworkOf(network)?.subnets.map(formatCidr) ?? [];
     const missing = present.filter((subnet) => !known.includes(subnet));

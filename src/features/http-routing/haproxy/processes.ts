@@ -1,7 +1,7 @@
 import { watch } from "node:fs";
 import type { InsideDirectory } from "../../../core/engine/mod.ts";
 import { Condition } from "../../../lib/base/condition.ts";
-import { isNotShown } from "../../../lib/base/missing.ts";
+import { isNotShown, unless } from "../../../lib/base/missing.ts";
 import { files } from "./layout.ts";
 import { statusSuffixes } from "./supervisor.ts";
 
@@ -46,11 +46,6 @@ export class Processes {
 
   /** The content of one of these files; empty if the file does not exist yet. */
   #read(suffix: string): string {
-    try {
-      return this.#folder.read(`${files.config}.${suffix}`).toString();
-    } catch (error) {
-      if (!isNotShown(error)) throw error;
-      return "";
-    }
+    return unless(isNotShown, () => this.#folder.read(`${files.config}.${suffix}`))?.toString() ?? "";
   }
 }

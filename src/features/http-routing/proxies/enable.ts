@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
-import { hasCode } from "../../../lib/base/errors.ts";
+import { hasCode, ifNotFound } from "../../../lib/base/errors.ts";
 import type { Node, Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
@@ -147,12 +147,7 @@ function trustLabelOf({ spec }: Node): string | undefined {
 }
 
 export async function findService(swarm: Pick<Swarm, "control">, name: string): Promise<Service | undefined> {
-  try {
-    return await swarm.control().findService(name);
-  } catch (error) {
-    if (hasCode(error, "not-found")) return undefined;
-    throw error;
-  }
+  return await swarm.control().findService(name).catch(ifNotFound(undefined));
 }
 
 export function isProxyService({ spec }: Service): boolean {

@@ -13,6 +13,7 @@ import {
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import { withFieldNames } from "../../../lib/api/go-json.ts";
+import { parseJson } from "../../../lib/base/json.ts";
 import { StatusResponseSchema } from "../../../lib/wire/gen/buildkit_control_pb.ts";
 import { cacheId, cacheType, pruneCache } from "../build-cache.ts";
 import { inClassicText } from "../build-text.ts";
@@ -214,12 +215,7 @@ function withoutNulls(map: Readonly<Record<string, string | null>>): Readonly<Re
 function credentialsIn(header: string | readonly string[] | undefined): ReadonlyMap<string, RegistryAuth> {
   const found = new Map<string, RegistryAuth>();
   if (typeof header !== "string") return found;
-  let all: unknown;
-  try {
-    all = JSON.parse(Buffer.from(header, "base64url").toString("utf8"));
-  } catch {
-    return found;
-  }
+  const all = parseJson(Buffer.from(header, "base64url").toString("utf8"));
   for (const [server, value] of Object.entries((all ?? {}) as object)) {
     const auth = parseRegistryAuth(Buffer.from(JSON.stringify(value)).toString("base64url"));
     // The address is the name of Docker Hub in clients' files.

@@ -5,7 +5,7 @@ import { create } from "@bufbuild/protobuf";
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
 import { invalid } from "../../../lib/api/errors.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
-import { hasCode } from "../../../lib/base/errors.ts";
+import { ifNotFound } from "../../../lib/base/errors.ts";
 import { labelWarnings } from "../../../lib/base/labels/mistakes.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
@@ -157,12 +157,9 @@ async function withProblems(
 async function isPublishIneffective({ spec }: Service, { networks }: ApiModules): Promise<boolean> {
   if ((spec?.endpoint?.ports ?? []).length === 0) return false;
   for (const { target } of spec?.task?.networks ?? []) {
-    try {
-      if ((await networks.findInSwarm(target)).spec.driver === "host") return true;
-    } catch (error) {
-      // Somebody may have removed the network meanwhile.
-      if (!hasCode(error, "not-found")) throw error;
-    }
+    // Somebody may have removed the network meanwhile.
+    const network = await networks.findInSwarm(target).catch(ifNotFound(undefined));
+    if (network?.spec.driver === "host") return true;
   }
   return false;
 }

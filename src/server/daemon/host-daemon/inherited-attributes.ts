@@ -1,8 +1,9 @@
 // Up to release 0.7.0, containers inherited the limits, priorities and restrictions of weftd's unit. An upgrade must
 // not take these from them. So they go on inheriting as long as a drop-in has a setting that it had at the upgrade.
-import { globSync, readFileSync } from "node:fs";
+import { globSync } from "node:fs";
 import { hasDockerNames } from "../../../lib/base/host-daemon.ts";
 import { isUnreadable } from "../../../lib/base/missing.ts";
+import { readUnless } from "../../../lib/base/read-text.ts";
 
 /** The settings of systemd.exec(5) that a process passes to its children, apart from its umask and its environment. */
 const attributeName =
@@ -25,12 +26,8 @@ export function readUnitAttributes(): readonly Attribute[] {
 }
 
 function readDropIn(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    if (!isUnreadable(error)) throw error;
-    return ""; // A user who validates the settings may not read a drop-in with passwords.
-  }
+  // A user who validates the settings may not read a drop-in with passwords.
+  return readUnless(isUnreadable, path) ?? "";
 }
 
 export function attributesIn(dropIn: string): readonly string[] {

@@ -3,7 +3,7 @@
 import type { ContainerLifecycle, ContainerRecord } from "../../../core/engine/mod.ts";
 import { withSignal } from "../../../lib/base/async.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
-import { EngineError, hasCode, messageOf } from "../../../lib/base/errors.ts";
+import { EngineError, hasCode, ifNotFound, messageOf } from "../../../lib/base/errors.ts";
 import { taskErrorPrefixes } from "../../../lib/problems/mod.ts";
 import type { RunnerContext, RunnerEngine } from "./runner-context.ts";
 
@@ -60,9 +60,7 @@ export async function removeContainer(
   const { containers, files } = await withSignal(context.engine(), signal);
   const container = findContainer(containers, taskId);
   if (container !== undefined) {
-    await containers.remove(container.id, { force: true, volumes: true }, signal).catch((error: unknown) => {
-      if (!hasCode(error, "not-found")) throw error;
-    });
+    await containers.remove(container.id, { force: true, volumes: true }, signal).catch(ifNotFound(undefined));
   }
   files.remove(taskId);
   crashPoint("task.removed");

@@ -1,5 +1,5 @@
 import type { ContainerRecord, TaskContainers } from "../../../core/engine/mod.ts";
-import { hasCode } from "../../../lib/base/errors.ts";
+import { ifNotFound } from "../../../lib/base/errors.ts";
 import type { Features } from "../../shared/feature.ts";
 import { preparedByFeature, taskIdentity, taskLabel } from "./task-container.ts";
 import type { StoredTask } from "./task-records.ts";
@@ -20,9 +20,7 @@ export async function adoptContainers(
     if (found === undefined) continue;
     await containers
       .adopt(found.id, taskIdentity(one.task, preparedByFeature(one.task, features)))
-      .catch((error: unknown) => {
-        if (!hasCode(error, "not-found")) throw error;
-      });
+      .catch(ifNotFound(undefined));
   }
 }
 

@@ -1,4 +1,5 @@
 import { withoutMissing, withoutZero } from "../../../lib/base/go-json.ts";
+import { parseJson } from "../../../lib/base/json.ts";
 import {
   type Mount,
   Mount_BindOptions_Propagation,
@@ -62,20 +63,11 @@ export function mountJson(mount: Mount): Json {
                 DriverConfig: driver && withoutZero({ Name: driver.name, Options: driver.options }),
               }),
             },
+      // The options are JSON inside the message. Managers of other engines may have written something else.
       TmpfsOptions:
         tmpfs === undefined
           ? undefined
-          : withoutZero({ SizeBytes: Number(tmpfs.sizeBytes), Mode: tmpfs.mode, Options: parseOptions(tmpfs.options) }),
+          : withoutZero({ SizeBytes: Number(tmpfs.sizeBytes), Mode: tmpfs.mode, Options: parseJson(tmpfs.options) }),
     }),
   };
-}
-
-/** Parses the JSON inside the message. Managers of other engines may have written something else. */
-function parseOptions(text: string): unknown {
-  if (text === "") return undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -2,7 +2,7 @@
 
 import type { VolumeContents } from "../../../core/engine/mod.ts";
 import { withSignal } from "../../../lib/base/async.ts";
-import { hasCode } from "../../../lib/base/errors.ts";
+import { ifNotFound } from "../../../lib/base/errors.ts";
 import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { type ContentMount, contentMountsOf } from "../../shared/state/content-mounts.ts";
 import { isOneOff } from "../../shared/state/one-off.ts";
@@ -19,12 +19,7 @@ interface ContentContext {
 export async function fetchContents(context: ContentContext, task: Task, signal: AbortSignal): Promise<void> {
   const isNeeded = async ({ volume, ...use }: ContentMount) => {
     const { contents } = await context.engine();
-    try {
-      return volume === "" || (await contents.needsImage(volume, use, signal));
-    } catch (error) {
-      if (!hasCode(error, "not-found")) throw error;
-      return true;
-    }
+    return volume === "" || (await contents.needsImage(volume, use, signal).catch(ifNotFound(true)));
   };
   for (const mount of mountsOf(task)) {
     if (await isNeeded(mount)) await context.ensureLocalImage(mount.image, signal);

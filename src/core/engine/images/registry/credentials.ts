@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { parseJson } from "../../../../lib/base/json.ts";
 import { text, withFieldNames } from "../../../../lib/wire/json/go-fields.ts";
 import type { RegistryAuth } from "../../engine.ts";
 
@@ -16,12 +17,8 @@ export const authBody = z.object({
 /** Parses `X-Registry-Auth`, which is JSON in base64url. compat: invalid values count as no credentials. */
 export function parseRegistryAuth(header: string | readonly string[] | undefined): RegistryAuth | undefined {
   if (typeof header !== "string" || header === "") return undefined;
-  let value: unknown;
-  try {
-    value = JSON.parse(Buffer.from(header, "base64url").toString("utf8"));
-  } catch {
-    return undefined;
-  }
+  const value = parseJson(Buffer.from(header, "base64url").toString("utf8"));
+  if (value === undefined) return undefined;
   const { data } = authBody.safeParse(withFieldNames(authBody, value));
   if (data === undefined) return undefined;
   const [user = "", secret = ""] = Buffer.from(data.auth, "base64").toString().split(/:(.*)/s);

@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { join } from "node:path";
 import { DestinationPolicy } from "../../../../lib/base/destination-policy.ts";
 import { lookUpKnownAddresses } from "../../../../lib/base/http-agents.ts";
-import { isMissing } from "../../../../lib/base/missing.ts";
+import { isMissing, unless } from "../../../../lib/base/missing.ts";
 import { inNetwork, isLoopback } from "../../../../lib/base/proxy-variables.ts";
 
 /** An address where a registry's API may be. Several are tried in order. */
@@ -130,13 +130,7 @@ export function authorityOf(endpoint: Endpoint): string {
 /** Reads a registry's own authorities and client certificates from `<certsDir>/<domain>/{*.crt, *.cert + *.key}`. */
 export function readRegistryTls(certsDir: string, domain: string): RegistryTls {
   const folder = join(certsDir, domain);
-  let names: string[];
-  try {
-    names = readdirSync(folder).sort();
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-    return { ca: [], pairs: [] };
-  }
+  const names = unless(isMissing, () => readdirSync(folder).sort()) ?? [];
   const read = (name: string) => readFileSync(join(folder, name), "utf8");
   return {
     ca: names.filter((name) => name.endsWith(".crt")).map(read),

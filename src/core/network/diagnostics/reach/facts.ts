@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { familyOf, type IpFamily } from "../../../../lib/base/ip.ts";
 import { isMissing } from "../../../../lib/base/missing.ts";
+import { readUnless } from "../../../../lib/base/read-text.ts";
 import { type ForeignChains, KernelError } from "../../../kernel/mod.ts";
 import { targetOf } from "../../drivers/bridge/desired.ts";
 import { parseBridgeOptions } from "../../drivers/bridge/options.ts";
@@ -240,11 +240,6 @@ export function familiesOf(family: BaseChain["family"]): readonly (4 | 6)[] {
 }
 
 function isOn(path: string): boolean {
-  try {
-    return readFileSync(`/proc/sys/net/${path}`, "utf8").trim() === "1";
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-    // There is no such setting, because the kernel lacks the protocol.
-    return false;
-  }
+  // There is no such setting if the kernel lacks the protocol.
+  return readUnless(isMissing, `/proc/sys/net/${path}`)?.trim() === "1";
 }

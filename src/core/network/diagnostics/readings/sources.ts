@@ -1,5 +1,6 @@
 import type { Clock } from "../../../../lib/base/clock.ts";
 import type { IpAddress } from "../../../../lib/base/ip.ts";
+import { unless } from "../../../../lib/base/missing.ts";
 import { isNotFound, type Kernel } from "../../../kernel/mod.ts";
 import type { SharedNetworks } from "../../cluster/shared-networks.ts";
 import type { NameTable } from "../../dns/dns.ts";
@@ -29,12 +30,7 @@ export interface ReadingSources {
 
 /** Undefined if the namespace is missing, as it is for a moment when its container or its overlay comes or goes. */
 export function unlessMissing<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  return unless(isNotFound, read);
 }
 
 /** Gives the names of a network's containers and tasks, also of those on other hosts. It is empty if none is known. */

@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError, messageOf } from "../../../../lib/base/errors.ts";
+import { pathExists } from "../../../../lib/base/missing.ts";
 import { getOwn } from "../../../../lib/base/records.ts";
 
 /** The directories where plugins announce themselves (reference: network-data-plane 12.1). */
@@ -104,10 +105,6 @@ function isSocket(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isSocket() === true;
 }
 
-function exists(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false }) !== undefined;
-}
-
 function tryRead(path: string): string | undefined {
-  return exists(path) ? readFileSync(path, "utf8") : undefined;
+  return pathExists(path) ? readFileSync(path, "utf8") : undefined;
 }
