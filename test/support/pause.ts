@@ -1,5 +1,5 @@
-import { signalQuietly } from "../../src/clients/host/mod.ts";
 import { stopAllOf } from "../../src/clients/lab/mod.ts";
+import { signalQuietly } from "../../src/lib/base/process-group.ts";
 import { command, succeeds, type TestLab } from "./lab.ts";
 
 /**

@@ -11,6 +11,7 @@ import {
   writeInstallation,
 } from "../../lib/base/host-records.ts";
 import { launcher } from "../../lib/base/installation.ts";
+import { signalQuietly } from "../../lib/base/process-group.ts";
 import { findProgram } from "../../lib/base/programs.ts";
 import { isWeftd, weftdIn } from "../../lib/base/weftd-process.ts";
 import { refuseClosingPorts } from "./closing-ports.ts";
@@ -26,7 +27,6 @@ import {
   isAlive,
   isAnswering,
   run,
-  signalQuietly,
   startDetached,
   stopProcess,
   untilEnded,

@@ -19,7 +19,6 @@ export {
   killWhile,
   processesInNamespace,
   run,
-  signalQuietly,
   startDetached,
   stopProcess,
   waitUntilReady,

@@ -1,6 +1,6 @@
 // Chooses among the host's sockets. Every command uses this, so it must load no kernel code.
 import { hasDockerNames } from "../../lib/base/host-daemon.ts";
-import { isDenied } from "./files.ts";
+import { isDenied } from "../../lib/base/paths.ts";
 import { hostPaths } from "./model.ts";
 
 export const dockerSocket = "/run/docker.sock";

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
 import { fetchText } from "../../lib/base/http-client.ts";
 import { hasErrno, ifNotShown, ifUnreadable, isMissing, unless } from "../../lib/base/missing.ts";
+import { signalQuietly } from "../../lib/base/process-group.ts";
 import { readCommandLines } from "../../lib/base/process-memory.ts";
 
 /** A command that survives this process. `ended` aborts when it ends. */
@@ -118,14 +119,6 @@ export async function stopProcess(pid: number, graceMs: number, signal: NodeJS.S
   while (isAlive(pid) && Date.now() < end) await sleep(20);
   signalQuietly(pid, "SIGKILL");
   while (isAlive(pid) && Date.now() < end + 2000) await sleep(20);
-}
-
-export function signalQuietly(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name);
-  } catch {
-    // The process has already ended.
-  }
 }
 
 export interface ProcessInfo {

@@ -8,6 +8,7 @@ import { shell } from "../../lib/base/foreign-text.ts";
 import { cacheDirectory, launcher } from "../../lib/base/installation.ts";
 import { silentLog } from "../../lib/base/log.ts";
 import { ifMissing } from "../../lib/base/missing.ts";
+import { signalQuietly } from "../../lib/base/process-group.ts";
 import { weftdIn } from "../../lib/base/weftd-process.ts";
 import {
   forgetContainers,
@@ -15,7 +16,6 @@ import {
   killWhile,
   type Print,
   processesInNamespace,
-  signalQuietly,
   startDetached,
   stopProcess,
   unmountBelow,

@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { messageOf } from "../../lib/base/errors.ts";
+import { signalQuietly } from "../../lib/base/process-group.ts";
 import { weftdIn } from "../../lib/base/weftd-process.ts";
-import { findLeftovers, killWhile, processesInNamespace, run, signalQuietly, unmountBelow } from "../host/mod.ts";
+import { findLeftovers, killWhile, processesInNamespace, run, unmountBelow } from "../host/mod.ts";
 import { type LabHost, namespacePath } from "./model.ts";
 
 /**

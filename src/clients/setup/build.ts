@@ -1,13 +1,14 @@
 // Builds the packages that hosts need and a checkout does not have yet.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { accessSync, constants, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join, matchesGlob } from "node:path";
 import { isUbuntu } from "../../lib/base/distribution.ts";
 import { EngineError } from "../../lib/base/errors.ts";
 import { shell } from "../../lib/base/foreign-text.ts";
 import { cacheDirectory, home } from "../../lib/base/installation.ts";
 import { pathExists } from "../../lib/base/missing.ts";
+import { isDenied } from "../../lib/base/paths.ts";
 import { findProgram } from "../../lib/base/programs.ts";
 import type { Remote } from "./model.ts";
 
@@ -74,15 +75,6 @@ function buildCommand({ architecture, format, directory }: Build): readonly stri
   const command = [`${home}/weft`, "package", directory, "--only", architecture, "--format", format];
   const commands = { direct: command, sudo: ["sudo", ...command], container: [...command, "--container"] };
   return commands[chooseMeans(directory)];
-}
-
-function isDenied(directory: string): boolean {
-  try {
-    accessSync(directory, constants.W_OK);
-    return false;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EACCES";
-  }
 }
 
 /** Runs a build at the user's terminal, where it may ask for sudo's password. @throws {EngineError} if it fails. */

@@ -4,6 +4,7 @@ import { createHmac, randomBytes } from "node:crypto";
 import { nameOfApiNode } from "../../lib/base/api-node.ts";
 import { truth } from "../../lib/base/labels/grammars.ts";
 import { formatHostRanges, hostRangesOf, publishOnLabel } from "../../lib/base/labels/publish-on.ts";
+import { composeLabels, stackLabel } from "../../lib/base/labels/stack.ts";
 import { type ApiTemplate, sortedTemplate } from "../../lib/base/sorted-template.ts";
 import { leaderVerdictOf } from "../../lib/problems/mod.ts";
 import { attachmentOf } from "./attachment.ts";
@@ -135,7 +136,7 @@ export function serviceView(service: DockerService): ServiceView {
   return {
     id: ID,
     name: Spec?.Name ?? ID,
-    stack: labels["com.docker.stack.namespace"] ?? "",
+    stack: labels[stackLabel] ?? "",
     ...modeOf(Spec?.Mode),
     image: (template?.ContainerSpec?.Image ?? "").replace(/@sha256:.*$/, ""),
     ports: (Endpoint?.Ports ?? []).map((port) => portView(port, labels)),
@@ -276,7 +277,7 @@ export function containerView(container: DockerContainer): ContainerView {
     PublicPort === undefined ? [] : { published: PublicPort, target: PrivatePort, protocol: Type },
   );
   const labels = container.Labels ?? {};
-  const stack = labels["com.docker.compose.project"] ?? labels["com.docker.stack.namespace"];
+  const stack = labels[composeLabels.project] ?? labels[stackLabel];
   const [serviceId, serviceName] = [labels["com.docker.swarm.service.id"], labels["com.docker.swarm.service.name"]];
   return {
     id: container.Id,

@@ -1,4 +1,5 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import { once } from "node:events";
 import {
   createServer as createPlain,
   type IncomingMessage,
@@ -126,14 +127,7 @@ async function listen(
   server: ReturnType<typeof createPlain>,
   { host, port, isPortFree }: DashboardOptions,
 ): Promise<number> {
-  const bind = (wanted: number) =>
-    new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen(wanted, host, () => {
-        server.off("error", reject);
-        resolve();
-      });
-    });
+  const bind = (wanted: number) => once(server.listen(wanted, host), "listening");
   try {
     await bind(port);
   } catch (error) {

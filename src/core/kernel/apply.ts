@@ -3,7 +3,7 @@ import { errno } from "./ffi/errno.ts";
 import { isExists, isNotFound, KernelError } from "./kernel.ts";
 import { forgetLearned } from "./learned.ts";
 import { ensureLink, findLink, removeLink } from "./links.ts";
-import type { Netns, Route } from "./model.ts";
+import { type Netns, nsKey, type Route } from "./model.ts";
 import { deleteAddress, deprecated, newAddress } from "./netlink/address.ts";
 import type { MessageBuilder } from "./netlink/codec.ts";
 import { filterBridge } from "./netlink/link.ts";
@@ -13,7 +13,7 @@ import { deleteRule, newRule } from "./netlink/rule.ts";
 import { isNamespaceFile, type Namespaces } from "./netns/namespaces.ts";
 import { NftApplier } from "./nftables/apply.ts";
 import type { NftContexts } from "./nftables/contexts.ts";
-import { type Appliers, describeNetns, describeStep, type StepContext, type StepOf } from "./ops.ts";
+import { type Appliers, describeStep, type StepContext, type StepOf } from "./ops.ts";
 import { ensuresSomething } from "./plan.ts";
 import { securityAppliers } from "./security/apply.ts";
 import { enableIpv6Forwarding, ipv6ForwardingKey } from "./sysctl/ipv6-forwarding.ts";
@@ -158,7 +158,7 @@ function onLink(
   }
   const found = findLink(namespace.route(), link);
   if (found === undefined) {
-    const detail = `there is no link "${link}" in ${describeNetns(ns)}`;
+    const detail = `there is no link "${link}" in ${nsKey(ns)}`;
     throw new KernelError(describeStep(step), errno.ENODEV, detail);
   }
   namespace.linkIndexes.set(link, found.index);

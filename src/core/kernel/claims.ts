@@ -1,3 +1,4 @@
+import { leaveGroup } from "../../lib/base/groups.ts";
 import { networkOf } from "../../lib/base/ip.ts";
 import {
   type KernelObject,
@@ -118,8 +119,8 @@ export class Claims {
   }
 
   #unindex(claim: Claim): void {
-    deleteFrom(this.#byKey, claim.key, claim);
-    for (const tag of tagsOf(claim.object)) deleteFrom(this.#byTag, tag, claim);
+    leaveGroup(this.#byKey, claim.key, claim);
+    for (const tag of tagsOf(claim.object)) leaveGroup(this.#byTag, tag, claim);
   }
 }
 
@@ -205,10 +206,4 @@ export function tagsOf(object: KernelObject): readonly string[] {
 
 function tableKey(ns: Netns, family: string, name: string): string {
   return `${nsKey(ns)} ${family} ${name}`;
-}
-
-function deleteFrom<V>(map: Map<string, Set<V>>, key: string, value: V): void {
-  const set = map.get(key);
-  set?.delete(value);
-  if (set?.size === 0) map.delete(key);
 }

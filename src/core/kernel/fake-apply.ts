@@ -7,7 +7,6 @@ import { elementId, tableId } from "./nftables/script.ts";
 import {
   type Applied,
   type Appliers,
-  describeNetns,
   describeStep,
   type NftStep,
   type StepContext,
@@ -46,7 +45,7 @@ export function fakeAppliers(world: FakeWorld): Appliers {
       const { links, sysctls } = world.get(ns);
       const link = linkOfSysctl(key);
       if (link !== undefined && !links.has(link)) {
-        throw new KernelError(describeStep(step), errno.ENOENT, `there is no link "${link}" in ${describeNetns(ns)}`);
+        throw new KernelError(describeStep(step), errno.ENOENT, `there is no link "${link}" in ${nsKey(ns)}`);
       }
       sysctls.set(key, value);
       return undefined;
@@ -200,7 +199,7 @@ function adoptable(world: FakeWorld, object: LinkObject, { step }: Doing): FakeL
   const found = link.type === "loopback" ? undefined : world.get(ns).links.get(link.name);
   if (found === undefined) return undefined;
   if (found.unit === undefined) {
-    const detail = `link "${found.name}" exists in ${describeNetns(ns)} and was not made by us`;
+    const detail = `link "${found.name}" exists in ${nsKey(ns)} and was not made by us`;
     throw new KernelError(step, errno.EEXIST, detail);
   }
   if (!mustBeRecreated({ ...object, link: found.link }, object)) return found;
@@ -211,7 +210,7 @@ function adoptable(world: FakeWorld, object: LinkObject, { step }: Doing): FakeL
 /** @throws {KernelError} for anything that prevents a new link. */
 function removeConflicts(world: FakeWorld, ns: Netns, link: Link, { step }: Doing): void {
   if (link.type === "veth" && world.get(link.peer.ns).links.has(link.peer.name)) {
-    const detail = `link "${link.peer.name}" exists in ${describeNetns(link.peer.ns)} and is not the other end of "${link.name}"`;
+    const detail = `link "${link.peer.name}" exists in ${nsKey(link.peer.ns)} and is not the other end of "${link.name}"`;
     throw new KernelError(step, errno.EEXIST, detail);
   }
   if (link.type !== "vxlan") return;

@@ -3,7 +3,6 @@ import { errno } from "./ffi/errno.ts";
 import { KernelError, type LinkInfo, type RouteInfo } from "./kernel.ts";
 import { type KernelObject, type Link, type Netns, nsKey, type Route, type Rule } from "./model.ts";
 import { tableId } from "./nftables/script.ts";
-import { describeNetns } from "./ops.ts";
 
 export interface FakeLink {
   readonly index: number;
@@ -79,7 +78,7 @@ export class FakeWorld {
   get(ns: Netns): FakeNamespace {
     const found = this.namespaces.get(nsKey(ns));
     if (found !== undefined) return found;
-    const detail = `there is no network namespace at "${describeNetns(ns)}"`;
+    const detail = `there is no network namespace at "${nsKey(ns)}"`;
     throw new KernelError("open network namespace", errno.ENOENT, detail);
   }
 
@@ -87,7 +86,7 @@ export class FakeWorld {
   linkOf(step: string, ns: Netns, name: string): FakeLink {
     const found = this.get(ns).links.get(name);
     if (found === undefined) {
-      throw new KernelError(step, errno.ENODEV, `there is no link "${name}" in ${describeNetns(ns)}`);
+      throw new KernelError(step, errno.ENODEV, `there is no link "${name}" in ${nsKey(ns)}`);
     }
     return found;
   }

@@ -252,8 +252,7 @@ class InMemoryKernel implements FakeKernel {
 
   watchAddresses(ns: Netns, listener: () => void): Disposable {
     this.#world.get(ns);
-    const hub = this.#listeners.get(nsKey(ns)) ?? new Hub<void>();
-    this.#listeners.set(nsKey(ns), hub);
+    const hub = this.#listeners.getOrInsertComputed(nsKey(ns), () => new Hub<void>());
     return hub.listen(listener);
   }
 

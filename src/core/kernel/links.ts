@@ -24,7 +24,7 @@ import {
 import { newBound } from "./netlink/neighbour.ts";
 import type { NetlinkSocket } from "./netlink/socket.ts";
 import { isNamespaceFile, type Namespaces, namespaceFiles } from "./netns/namespaces.ts";
-import { type Applied, describeNetns, describeStep, type StepContext, type StepOf } from "./ops.ts";
+import { type Applied, describeStep, type StepContext, type StepOf } from "./ops.ts";
 import { ensureSysctl } from "./sysctl/sysctl.ts";
 
 type Ensure = StepOf<"link.ensure">;
@@ -220,7 +220,7 @@ function ensureVeth(work: Work<LinkOf<"veth">>): Applied {
       throw new KernelError(
         step,
         errno.EEXIST,
-        `link "${link.peer.name}" exists in ${describeNetns(link.peer.ns)} and is not the other end of "${name}"`,
+        `link "${link.peer.name}" exists in ${nsKey(link.peer.ns)} and is not the other end of "${name}"`,
       );
     }
     throw error;
@@ -294,7 +294,7 @@ function ensureOnParent(
   const { socket, step } = work;
   const parent = lookUp(work.namespaces, parentNs, link.parent);
   if (parent.found === undefined) {
-    throw new KernelError(step, errno.ENODEV, `there is no parent "${link.parent}" in ${describeNetns(parentNs)}`);
+    throw new KernelError(step, errno.ENODEV, `there is no parent "${link.parent}" in ${nsKey(parentNs)}`);
   }
   const { index } = parent.found;
   const mac = link.type === "macvlan" ? link.mac : undefined;
@@ -355,7 +355,7 @@ function adoptable(work: Work<Link>, name: string, fits: (record: LinkRecord) =>
     throw new KernelError(
       work.step,
       errno.EEXIST,
-      `link "${name}" exists in ${describeNetns(work.ns)} and does not belong to Weft (${found.kind ?? "a device"}, index ${found.index})`,
+      `link "${name}" exists in ${nsKey(work.ns)} and does not belong to Weft (${found.kind ?? "a device"}, index ${found.index})`,
     );
   }
   if (fits(found)) return found;
@@ -416,5 +416,5 @@ function masterIndex(work: Work<Link>, master: string | undefined): number | und
   if (master === undefined) return undefined;
   const found = findLink(work.socket, master);
   if (found !== undefined) return found.index;
-  throw new KernelError(work.step, errno.ENODEV, `there is no bridge "${master}" in ${describeNetns(work.ns)}`);
+  throw new KernelError(work.step, errno.ENODEV, `there is no bridge "${master}" in ${nsKey(work.ns)}`);
 }

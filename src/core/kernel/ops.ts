@@ -1,5 +1,12 @@
-import type { KernelObject, Netns, NftElement, NftElements, NftTable } from "./model.ts";
-import { describeRule } from "./model.ts";
+import {
+  describeRule,
+  type KernelObject,
+  type Netns,
+  type NftElement,
+  type NftElements,
+  type NftTable,
+  nsKey,
+} from "./model.ts";
 
 type Of<K extends KernelObject["kind"]> = Extract<KernelObject, { readonly kind: K }>;
 
@@ -117,11 +124,7 @@ export function removedBy(step: KernelStep): readonly KernelObject[] {
 
 /** A short text for messages, such as `link.ensure host br-1234`. */
 export function describeStep(step: KernelStep): string {
-  return `${step.kind} ${step.kind === "nft.apply" ? describeNetns(step.ns) : describeObject(step.object)}`;
-}
-
-export function describeNetns(ns: Netns): string {
-  return ns === "host" ? "host" : ns.path;
+  return `${step.kind} ${step.kind === "nft.apply" ? nsKey(step.ns) : describeObject(step.object)}`;
 }
 
 function describeObject(object: KernelObject): string {
@@ -129,36 +132,36 @@ function describeObject(object: KernelObject): string {
     case "netns":
       return object.path;
     case "link":
-      return `${describeNetns(object.ns)} ${object.link.type === "loopback" ? "lo" : object.link.name}`;
+      return `${nsKey(object.ns)} ${object.link.type === "loopback" ? "lo" : object.link.name}`;
     case "address":
-      return `${describeNetns(object.ns)} ${object.link} ${object.address.address}/${object.address.prefix}`;
+      return `${nsKey(object.ns)} ${object.link} ${object.address.address}/${object.address.prefix}`;
     case "route": {
       const { destination, gateway, link } = object.route;
-      return `${describeNetns(object.ns)} ${destination.address}/${destination.prefix}${gateway === undefined ? "" : ` via ${gateway}`} dev ${link}`;
+      return `${nsKey(object.ns)} ${destination.address}/${destination.prefix}${gateway === undefined ? "" : ` via ${gateway}`} dev ${link}`;
     }
     case "rule":
-      return `${describeNetns(object.ns)} ${describeRule(object.rule)}`;
+      return `${nsKey(object.ns)} ${describeRule(object.rule)}`;
     case "neighbour":
-      return `${describeNetns(object.ns)} ${object.link} ${object.ip} ${object.mac}`;
+      return `${nsKey(object.ns)} ${object.link} ${object.ip} ${object.mac}`;
     case "fdb":
-      return `${describeNetns(object.ns)} ${object.link} ${object.mac} behind ${object.vtep}`;
+      return `${nsKey(object.ns)} ${object.link} ${object.mac} behind ${object.vtep}`;
     case "bridge-filter":
-      return `${describeNetns(object.ns)} ${object.link}`;
+      return `${nsKey(object.ns)} ${object.link}`;
     case "sysctl":
-      return `${describeNetns(object.ns)} ${object.key}=${object.value}`;
+      return `${nsKey(object.ns)} ${object.key}=${object.value}`;
     case "xfrm-state": {
       const { source, destination, spi } = object.state;
-      return `${describeNetns(object.ns)} ${source} to ${destination} spi 0x${spi.toString(16)}`;
+      return `${nsKey(object.ns)} ${source} to ${destination} spi 0x${spi.toString(16)}`;
     }
     case "xfrm-policy":
-      return `${describeNetns(object.ns)} ${object.policy.source} to ${object.policy.destination} mark 0x${object.policy.mark.toString(16)}`;
+      return `${nsKey(object.ns)} ${object.policy.source} to ${object.policy.destination} mark 0x${object.policy.mark.toString(16)}`;
     case "nft-table":
-      return `${describeNetns(object.ns)} ${object.table.family} ${object.table.name}`;
+      return `${nsKey(object.ns)} ${object.table.family} ${object.table.name}`;
     case "nft-element": {
       const { family, table, set, key, value } = object.element;
-      return `${describeNetns(object.ns)} ${family} ${table} ${set} { ${key}${value === undefined ? "" : ` : ${value}`} }`;
+      return `${nsKey(object.ns)} ${family} ${table} ${set} { ${key}${value === undefined ? "" : ` : ${value}`} }`;
     }
     case "nft-elements":
-      return `${describeNetns(object.ns)} ${object.group.family} ${object.group.table} elements of ${object.group.name}`;
+      return `${nsKey(object.ns)} ${object.group.family} ${object.group.table} elements of ${object.group.name}`;
   }
 }

@@ -3,10 +3,11 @@ import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { visible } from "../../lib/base/foreign-text.ts";
 import { formatCidr } from "../../lib/base/ip.ts";
+import { stackLabel } from "../../lib/base/labels/stack.ts";
 import { DoctorCalls } from "../../lib/wire/gen/node_doctor_pb.ts";
 import type { ServiceSpec } from "../../lib/wire/gen/swarm_specs_pb.ts";
 import type { RouteModules, ServiceChange } from "../../swarm/feature/mod.ts";
-import { answersOf, gapsOf, limitOf, nameOfNode, type Swarm, servicePort, stackLabel } from "../../swarm/shared/mod.ts";
+import { answersOf, gapsOf, limitOf, nameOfNode, type Swarm, servicePort } from "../../swarm/shared/mod.ts";
 
 const warningsField = z.array(z.string().max(4000)).max(10);
 /** The command that publishes a port waits this long for a node. */

@@ -1,9 +1,10 @@
 // Warnings about the service labels `weft.egress`, `weft.address` and `weft.affinity=label:KEY`.
 
 import { affinityLabelOf, egressOf, exclusiveAddressesOf } from "../../core/network/mod.ts";
+import { stackLabel } from "../../lib/base/labels/stack.ts";
 import { nearestName } from "../../lib/base/nearest-name.ts";
 import type { Node, Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
-import { stackLabel, unsupportedNodesWarning } from "../../swarm/shared/mod.ts";
+import { unsupportedNodesWarning } from "../../swarm/shared/mod.ts";
 
 type Labels = Readonly<Record<string, string>>;
 

@@ -1,23 +1,14 @@
 import { create } from "@bufbuild/protobuf";
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { EndpointSpecSchema } from "../../lib/wire/gen/swarm_specs_pb.ts";
-import { isSameEndpointSpec } from "../../swarm/shared/mod.ts";
+import { isSameEndpointSpec, nameOfService, networksOfService } from "../../swarm/shared/mod.ts";
 import type { Peer, Peers } from "./labels/callees.ts";
 import type { ServiceFacts } from "./labels/target.ts";
 import { traefikLinks } from "./labels/traefik-names.ts";
 
-function attachmentsOf({ spec }: Service) {
-  const ofTask = spec?.task?.networks ?? [];
-  return ofTask.length > 0 ? ofTask : (spec?.networks ?? []);
-}
-
 /** The ids of the networks that a service's tasks are on. */
 export function networksOf(service: Service): readonly string[] {
-  return attachmentsOf(service).map(({ target }) => target);
-}
-
-function nameOf({ spec }: Service): string {
-  return spec?.annotations?.name ?? "";
+  return networksOfService(service).map(({ target }) => target);
 }
 
 function hostLink(name: string): string {
@@ -30,7 +21,7 @@ const links = new WeakMap<Service, readonly string[]>();
 /** The names by which middlewares of other services find the service. Cheap. */
 function linksOf(service: Service): readonly string[] {
   return links.getOrInsertComputed(service, () => {
-    const hosts = [nameOf(service), ...attachmentsOf(service).flatMap(({ aliases }) => aliases)];
+    const hosts = [nameOfService(service), ...networksOfService(service).flatMap(({ aliases }) => aliases)];
     return [...new Set([...hosts.map(hostLink), ...traefikLinks(service.spec?.annotations?.labels ?? {}).provided])];
   });
 }
@@ -38,7 +29,9 @@ function linksOf(service: Service): readonly string[] {
 /** The names of a service that has changed in a way that matters to middlewares which call it. Cheap. */
 export function changedPeer(before: Service | undefined, after: Service | undefined): readonly string[] {
   if (before?.spec === after?.spec) return [];
-  const [old, next] = [before, after].map((one) => one && JSON.stringify([one.spec?.annotations, attachmentsOf(one)]));
+  const [old, next] = [before, after].map(
+    (one) => one && JSON.stringify([one.spec?.annotations, networksOfService(one)]),
+  );
   const none = create(EndpointSpecSchema);
   const isSame = old === next && isSameEndpointSpec(before?.spec?.endpoint ?? none, after?.spec?.endpoint ?? none);
   return isSame ? [] : [before, after].flatMap((one) => (one === undefined ? [] : linksOf(one)));
@@ -67,14 +60,18 @@ export function peersOf(
     consumed.add(link);
     return index().get(link) ?? [];
   };
-  const peerOf = (service: Service): Peer => ({ id: service.id, name: nameOf(service), facts: factsOf(service) });
+  const peerOf = (service: Service): Peer => ({
+    id: service.id,
+    name: nameOfService(service),
+    facts: factsOf(service),
+  });
   return {
     consume: (name) => consumed.add(name),
     defining: (name) => find(`http.services.${name}`).map(peerOf),
     named: (name) =>
       find(hostLink(name)).flatMap((service) => {
         const peer = peerOf(service);
-        const named = attachmentsOf(service).filter(({ aliases }) =>
+        const named = networksOfService(service).filter(({ aliases }) =>
           [peer.name, ...aliases].some((one) => one.toLowerCase() === name),
         );
         return peer.facts.networks.flatMap(({ id }) =>

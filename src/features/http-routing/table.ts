@@ -104,9 +104,8 @@ export function routeTable(all: Iterable<RoutedService>, isOurs = (_: RoutedServ
   const named = new Map<string, Set<string>>();
   for (const { hosts: served, certificate } of members.map(({ entry }) => entry)) {
     if (certificate === undefined) continue;
-    const names = named.get(certificate) ?? new Set();
+    const names = named.getOrInsert(certificate, new Set());
     for (const host of served) if (host !== anyHost) names.add(host);
-    named.set(certificate, names);
   }
   return {
     automatic: automaticNames(known),

@@ -9,10 +9,11 @@ import {
   isCurrentTask,
   NodeTasks,
   nameOfNode,
+  nameOfService,
   type Swarm,
   taskName,
 } from "../../swarm/shared/mod.ts";
-import { hasAppeared, hintFor, nameOf, neighboursOf, type SwarmFacts, serviceNames } from "./hints.ts";
+import { hasAppeared, hintFor, neighboursOf, type SwarmFacts, serviceNames } from "./hints.ts";
 import { maxFailuresOfNode } from "./node-calls.ts";
 
 export interface FailureReport extends Coverage {
@@ -88,7 +89,7 @@ function summarise(found: readonly NodeFailure[], facts: SwarmFacts): readonly F
       return task?.nodeId === failure.nodeId && isCurrentTask(task, service);
     };
     const sums = [...Map.groupBy(own, ({ name }) => name)].map(([name, all]) => {
-      return { service: nameOf(service), name, ...sumOf(all), isCurrent: all.some(isOfCurrentTask) };
+      return { service: nameOfService(service), name, ...sumOf(all), isCurrent: all.some(isOfCurrentTask) };
     });
 
     const neighbours = neighboursOf(service, names);

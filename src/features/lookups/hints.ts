@@ -1,11 +1,9 @@
 // Explains an unknown name by the names that services have. Pure.
 
-import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { nearestName } from "../../lib/base/nearest-name.ts";
 import type { LookupHint } from "../../lib/problems/mod.ts";
 import type { Service, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
-import { networksOfService, stackOf, stateOf } from "../../swarm/shared/mod.ts";
+import { changedMs, isUp, nameOfService, networksOfService, stackOf } from "../../swarm/shared/mod.ts";
 
 export interface SwarmFacts {
   readonly services: readonly Service[];
@@ -38,17 +36,17 @@ const gossipDelayMs = 10_000;
 const minSimilarLength = 3;
 
 export function serviceNames({ services, tasks, overlays }: SwarmFacts): readonly ServiceName[] {
-  const running = Map.groupBy(tasks.filter(isServing), ({ serviceId }) => serviceId);
+  const running = Map.groupBy(tasks.filter(isUp), ({ serviceId }) => serviceId);
 
   return services.flatMap((service) => {
-    const startTimes = running.get(service.id)?.map(startTimeOf);
+    const startTimes = running.get(service.id)?.map(changedMs);
     const runningSinceMs = startTimes && Math.min(...startTimes);
 
     return networksOfService(service).flatMap(({ target: networkId, aliases }) => {
       const network = overlays.get(networkId);
       if (network === undefined) return [];
 
-      const names = [nameOf(service), ...aliases].map((name) => name.toLowerCase());
+      const names = [nameOfService(service), ...aliases].map((name) => name.toLowerCase());
       return names.map((name) => ({ name, networkId, network, service, runningSinceMs }));
     });
   });
@@ -84,18 +82,15 @@ export function hintFor(neighbours: Neighbours, asked: string): LookupHint | und
   if (holders.some(({ runningSinceMs }) => runningSinceMs !== undefined)) return undefined;
 
   const [holder] = holders;
-  if (holder !== undefined) return { kind: "no-task", name: nameOf(holder.service), network: holder.network };
+  if (holder !== undefined) return { kind: "no-task", name: nameOfService(holder.service), network: holder.network };
 
   const remote = findElsewhere(neighbours, name);
-  if (remote !== undefined) return { kind: "other-network", name: nameOf(remote.service), network: remote.network };
+  if (remote !== undefined)
+    return { kind: "other-network", name: nameOfService(remote.service), network: remote.network };
 
   const similar = findSimilar(neighbours, name);
   const prefix = name === asked ? "" : "tasks.";
   return similar && { kind: "similar", name: `${prefix}${similar.name}`, network: similar.network };
-}
-
-export function nameOf({ spec }: Service): string {
-  return spec?.annotations?.name ?? "";
 }
 
 /** Another stack's `redis` is not the one that a program misses. A network of the caller's own stack is preferred. */
@@ -105,7 +100,7 @@ function findElsewhere({ caller, far }: Neighbours, name: string): ServiceName |
     if (one.name !== name) return false;
 
     const isOfSameStack = stack !== undefined && stack === stackOf(one.service);
-    return isOfSameStack || name === nameOf(one.service).toLowerCase();
+    return isOfSameStack || name === nameOfService(one.service).toLowerCase();
   });
   return meant.find(({ network }) => network.startsWith(`${stack}_`)) ?? meant[0];
 }
@@ -123,13 +118,4 @@ function findSimilar({ caller, near }: Neighbours, name: string): ServiceName | 
 
 function withoutTasksPrefix(name: string): string {
   return name.replace(/^tasks\./, "");
-}
-
-function isServing(task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING && task.desiredState <= TaskState.COMPLETE;
-}
-
-function startTimeOf({ status }: Task): number {
-  const time = status?.appliedAt ?? status?.timestamp;
-  return time === undefined ? 0 : timestampMs(time);
 }

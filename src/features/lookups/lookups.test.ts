@@ -6,13 +6,14 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { HostFailure, HostQueries, Network } from "../../core/network/mod.ts";
 import { aborted } from "../../lib/base/async.ts";
 import { systemClock } from "../../lib/base/clock.ts";
+import { stackLabel } from "../../lib/base/labels/stack.ts";
 import { virtualTime } from "../../lib/base/testing-clock.ts";
 import { describeFailedLookup } from "../../lib/problems/mod.ts";
 import { LookupCalls } from "../../lib/wire/gen/node_lookups_pb.ts";
 import { NodeSchema, ServiceSchema, TaskSchema } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, NodeStatusSchema, TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
 import { withAskNodes } from "../../swarm/shared/calls/testing.ts";
-import { type Channel, channelTo, nodeClient, provide, type Swarm, stackLabel } from "../../swarm/shared/mod.ts";
+import { type Channel, channelTo, nodeClient, provide, type Swarm } from "../../swarm/shared/mod.ts";
 import { type FollowReport, followLookups, lookupHandlers, readFailedLookups } from "./mod.ts";
 
 type Control = ReturnType<Swarm["control"]>;

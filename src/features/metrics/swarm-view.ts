@@ -4,7 +4,7 @@ import type { IpAddress } from "../../lib/base/ip.ts";
 import { getOwn, setOwn } from "../../lib/base/records.ts";
 import type { Service, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
-import { allocatedAddresses, isIdle } from "../../swarm/shared/mod.ts";
+import { allocatedAddresses, isIdle, stateOf } from "../../swarm/shared/mod.ts";
 import type { MetricSources } from "./sources.ts";
 
 /** The swarm as this node sees it. Nodes that are not managers only see themselves. */
@@ -121,10 +121,6 @@ function serviceTasks(services: readonly Service[], tasks: readonly Task[]): Swa
     const replicas = mode?.case === "replicated" ? Number(mode.value.replicas) : (getOwn(perService, id) ?? 0);
     return [{ service: spec.annotations.name, wanted: replicas, running: getOwn(running, id) ?? 0 }];
   });
-}
-
-function stateOf(task: Task): TaskState {
-  return task.status?.state ?? TaskState.NEW;
 }
 
 function tally(names: readonly string[]): Readonly<Record<string, number>> {

@@ -14,8 +14,8 @@ import {
   peerWords,
   policyLabels,
   type RulePeer,
-  stackOf,
 } from "../../core/network/mod.ts";
+import { stackOf } from "../../lib/base/labels/stack.ts";
 import { nearestName } from "../../lib/base/nearest-name.ts";
 
 /** A service, container or WireGuard peer, with its further names in DNS. */

@@ -1,8 +1,9 @@
 import { setImmediate } from "node:timers/promises";
 import * as z from "zod";
 import { parseReleaseLabels } from "../../lib/base/labels/release.ts";
+import { stackLabel } from "../../lib/base/labels/stack.ts";
 import { decodeRelease, expiredReleases } from "../../lib/release-records/mod.ts";
-import { type RecordKind, type RecordObject, stackLabel } from "../../swarm/shared/mod.ts";
+import type { RecordKind, RecordObject } from "../../swarm/shared/mod.ts";
 
 const names = z.array(z.object({ name: z.string() }));
 const services = z.array(z.object({ secrets: names, configs: names }));

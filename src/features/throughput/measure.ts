@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import * as z from "zod";
 import { type Network, type Networks, parseOverlayOptions } from "../../core/network/mod.ts";
-import { EngineError, hasCode, messageOf } from "../../lib/base/errors.ts";
+import { EngineError, hasCode, invalid, messageOf } from "../../lib/base/errors.ts";
 import { visible } from "../../lib/base/foreign-text.ts";
 import { type DataOffer, ThroughputCalls } from "../../lib/wire/gen/node_throughput_pb.ts";
 import { NodeStatus_State } from "../../lib/wire/gen/swarm_types_pb.ts";
@@ -189,8 +189,4 @@ async function findOverlay({ networks }: Sources, term: string): Promise<Network
   const { name, driver } = network.spec;
   if (driver !== "overlay") throw invalid(`the network ${name} has the driver ${driver}, expected overlay`);
   return network;
-}
-
-function invalid(message: string): EngineError {
-  return new EngineError("invalid", message);
 }

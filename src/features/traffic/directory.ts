@@ -2,8 +2,7 @@
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Service, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
-import { nameOfNode, slotName, stateOf, virtualIpsOf } from "../../swarm/shared/mod.ts";
+import { isUp, nameOfNode, slotName, virtualIpsOf } from "../../swarm/shared/mod.ts";
 import type { ContainerIdentity, End } from "./model.ts";
 import type { TrafficSwarm } from "./node-calls.ts";
 
@@ -70,7 +69,7 @@ export async function readSwarmEnds(swarm: TrafficSwarm): Promise<SwarmEnds> {
     return { end: { kind: "service", name: serviceNames.get(id) ?? id, replica: null, node: null }, addresses };
   });
 
-  const running = tasks.filter(isRunning).flatMap((task): RunningTask[] => {
+  const running = tasks.filter(isUp).flatMap((task): RunningTask[] => {
     const [name, node] = [serviceNames.get(task.serviceId), nodeNames.get(task.nodeId)];
     if (name === undefined || node === undefined) return [];
 
@@ -93,10 +92,6 @@ export async function readSwarmEnds(swarm: TrafficSwarm): Promise<SwarmEnds> {
   }
 
   return { virtualIps, tasks: running, changes };
-}
-
-function isRunning(task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING && task.desiredState <= TaskState.COMPLETE;
 }
 
 function withoutPrefix(cidr: string): string {

@@ -38,10 +38,6 @@ export function errorBody(
   return /^(?:\/v[\d.]+)?\/weft\//.test(url ?? "") ? { message, code } : { message };
 }
 
-export function invalid(message: string): EngineError {
-  return new EngineError("invalid", message);
-}
-
 export async function unlessMissing<T>(lookup: Promise<T>): Promise<T | undefined> {
   return await lookup.catch(ifNotFound(undefined));
 }

@@ -1,7 +1,7 @@
 import type * as z from "zod";
+import { invalid } from "../base/errors.ts";
 import { getOwn } from "../base/records.ts";
 import { withFieldNames } from "../wire/json/go-fields.ts";
-import { invalid } from "./errors.ts";
 
 export * from "../wire/json/go-fields.ts";
 

@@ -1,6 +1,7 @@
 // Refuses a request body with too many entries in a list or map, before anything else reads it. Pure.
+
+import { invalid } from "../base/errors.ts";
 import { inputLimits } from "../base/input-limits.ts";
-import { invalid } from "./errors.ts";
 import { foldedName } from "./go-json.ts";
 
 const mountFields = ["mounts", "binds", "volumes", "volumesfrom", "tmpfs", "devices", "secrets", "configs"];

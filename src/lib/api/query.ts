@@ -1,5 +1,5 @@
+import { invalid } from "../base/errors.ts";
 import { textOfName } from "../base/file-names.ts";
-import { invalid } from "./errors.ts";
 
 /** The query parameters, read as Go's HTTP library does. */
 export class Query {

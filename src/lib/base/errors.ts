@@ -53,6 +53,10 @@ export class DecodeError extends Error {
   }
 }
 
+export function invalid(message: string): EngineError {
+  return new EngineError("invalid", message);
+}
+
 export function hasCode(error: unknown, code: ErrorCode): error is EngineError {
   return error instanceof EngineError && error.code === code;
 }

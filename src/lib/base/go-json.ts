@@ -10,8 +10,13 @@ export function withoutMissing(fields: Json): Json {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
-function isZero(value: unknown): boolean {
+export function isZero(value: unknown): boolean {
   if (value === undefined || value === null || value === "" || value === 0 || value === false) return true;
   if (Array.isArray(value)) return value.length === 0;
   return typeof value === "object" && Object.keys(value).length === 0;
+}
+
+/** compat: an empty map is null, as in Go. */
+export function mapOrNull<T extends object>(map: T): T | null {
+  return Object.keys(map).length === 0 ? null : map;
 }

@@ -22,6 +22,11 @@ export function shortId(id: string): string {
   return id.slice(0, 12);
 }
 
+/** Whether the term is meant as an id. Short prefixes are not, because names such as `db` look like them. */
+export function isIdOf(id: string, term: string): boolean {
+  return term.length >= 12 && id.startsWith(term);
+}
+
 /** A new hardware address of the range that belongs to nobody. */
 export function randomMac(random: Random): MacAddress {
   const bytes = random.bytes(6);

@@ -1,5 +1,16 @@
 // Tells what is at a path, and changes links and empty directories.
-import { lstatSync, readlinkSync, realpathSync, renameSync, rmdirSync, rmSync, statSync, symlinkSync } from "node:fs";
+import {
+  accessSync,
+  constants,
+  lstatSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { hasErrno, pathExists } from "./missing.ts";
 
@@ -32,6 +43,16 @@ export function realPathOrSame(path: string): string {
 export function isSameFile(one: string, other: string): boolean {
   const [a, b] = [one, other].map((path) => statSync(path, { bigint: true, throwIfNoEntry: false }));
   return a !== undefined && a.dev === b?.dev && a.ino === b.ino;
+}
+
+/** Whether this user lacks the right to write to a file, which a connection to a socket needs. */
+export function isDenied(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "EACCES";
+  }
 }
 
 /** Makes a link, or changes where an existing one leads, in one step. */

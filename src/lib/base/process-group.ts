@@ -67,3 +67,11 @@ export function signalGroup(leaderPid: number, signal: NodeJS.Signals): void {
     if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
   }
 }
+
+export function signalQuietly(pid: number, name: NodeJS.Signals | number): void {
+  try {
+    process.kill(pid, name);
+  } catch {
+    // The process has already ended.
+  }
+}

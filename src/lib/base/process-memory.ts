@@ -80,9 +80,7 @@ function grepCommandLines(
   if (error !== undefined || signal !== null) return undefined;
 
   for (const [, pid, word = ""] of stdout.matchAll(/(\d+)\/cmdline:([^\0]*)\0/g)) {
-    const command = commands.get(Number(pid)) ?? [];
-    command.push(word);
-    commands.set(Number(pid), command);
+    commands.getOrInsert(Number(pid), []).push(word);
   }
   return commands;
 }

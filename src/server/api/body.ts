@@ -1,6 +1,5 @@
 import type { Readable } from "node:stream";
-import { invalid } from "../../lib/api/errors.ts";
-import { DecodeError, EngineError, messageOf } from "../../lib/base/errors.ts";
+import { DecodeError, EngineError, invalid, messageOf } from "../../lib/base/errors.ts";
 import { parseForeignJson } from "../../lib/base/json.ts";
 import { findJsonSyntaxError } from "../../lib/base/json-syntax.ts";
 

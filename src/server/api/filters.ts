@@ -1,4 +1,4 @@
-import { invalid } from "../../lib/api/errors.ts";
+import { invalid } from "../../lib/base/errors.ts";
 import { getOwn } from "../../lib/base/records.ts";
 
 /** The `filters` parameter. Something matches if it has, for every name, one of the given values. */

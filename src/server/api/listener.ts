@@ -1,4 +1,5 @@
 import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
 import { chmod, chown, lstat, readFile, stat, unlink } from "node:fs/promises";
 import { connect, type Server } from "node:net";
 import { createSecureContext, type TlsOptions } from "node:tls";
@@ -220,14 +221,8 @@ function holdsCertificate(pem: Buffer): boolean {
   }
 }
 
-function listening(server: Server, where: { host: string; port: number } | { fd: number }): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(where, () => {
-      server.off("error", reject);
-      resolve();
-    });
-  });
+async function listening(server: Server, where: { host: string; port: number } | { fd: number }): Promise<void> {
+  await once(server.listen(where), "listening");
 }
 
 function closed(server: Server): Promise<void> {

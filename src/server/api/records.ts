@@ -1,10 +1,11 @@
 // Users remove all secrets or configs in one command, and rely on the refusal for those that are in use. The manager that
 // gets the request decides: the leader cannot tell it from a feature's own removal if an earlier release has forwarded it.
 
-import { invalid } from "../../lib/api/errors.ts";
+import { invalid } from "../../lib/base/errors.ts";
 import { shell } from "../../lib/base/foreign-text.ts";
+import { stackLabel } from "../../lib/base/labels/stack.ts";
 import { referencesOfService } from "../../swarm/manager/mod.ts";
-import { listRecordObjects, loginKind, type RecordObject, recordsAmong, stackLabel } from "../../swarm/shared/mod.ts";
+import { listRecordObjects, loginKind, type RecordObject, recordsAmong } from "../../swarm/shared/mod.ts";
 import type { ApiModules } from "./modules.ts";
 
 /** @param term the name or id in the user's request. @throws {EngineError} if one of Weft's features needs the target. */

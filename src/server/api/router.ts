@@ -22,9 +22,8 @@ export class Router {
         names.push(name);
         return rest === undefined ? one : "(.+)";
       });
-      const list = this.#byMethod.get(route.method) ?? [];
+      const list = this.#byMethod.getOrInsert(route.method, []);
       list.push({ route, pattern: new RegExp(`^${source}$`), names });
-      this.#byMethod.set(route.method, list);
     }
   }
 

@@ -161,8 +161,7 @@ function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, o
     plugins: new Plugins({ clock, log: log.child({ room: "api" }), directories: pluginDirectories }),
     log: log.child({ room: "api" }),
     settings: () => {
-      const settings = settingsOf.get(config()) ?? apiSettings(config());
-      settingsOf.set(config(), settings);
+      const settings = settingsOf.getOrInsertComputed(config(), () => apiSettings(config()));
       const { advertised } = clusterStore ?? {};
       // If the setting names an interface, the API shows the interface's address.
       if (settings.clusterStore === undefined || advertised === undefined) return settings;

@@ -93,7 +93,7 @@ export { ruleFor } from "./resources/rule.ts";
 export { readResource, resourcesOf } from "./resources/stored.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { resourceObjectOf, writeResource } from "./resources/write.ts";
-export { allowsRemoteCommands, publicAddressLabel, reportsReadiness, stackLabel, stackOf } from "./service-labels.ts";
+export { allowsRemoteCommands, publicAddressLabel, reportsReadiness, stackOf } from "./service-labels.ts";
 export { addressUsage, allocatedAddresses, usedRatio } from "./state/address-usage.ts";
 export { awaitsSwitch, isIdle, isPrevious, leaderVerdictOn } from "./state/blue-green.ts";
 export { routePortIn } from "./state/called-ports.ts";
@@ -134,7 +134,17 @@ export { specsOf, withEarlierSpecs } from "./state/service-versions.ts";
 export { isShuttingDown } from "./state/shutting-down.ts";
 export { isPlainContainer, plainContainerOf } from "./state/subnet-holders.ts";
 export { isCurrentTask } from "./state/task-changes.ts";
-export { isGivenUp, isIngress, isLive, slotName, stateOf, taskName } from "./state/tasks.ts";
+export {
+  changedMs,
+  isGivenUp,
+  isIngress,
+  isLive,
+  isUp,
+  nameOfService,
+  slotName,
+  stateOf,
+  taskName,
+} from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export { isRollback, isUpdatePaused } from "./state/update-state.ts";

@@ -2,11 +2,11 @@
 // leads the port to the service whose tasks have got it last. These get no connections until they listen there, so the
 // port stays open while it changes hands. Pure.
 import { readLabel } from "../../lib/base/labels/read.ts";
+import { stackLabel } from "../../lib/base/labels/stack.ts";
 import { getOwn } from "../../lib/base/records.ts";
 import type { Node, Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../lib/wire/gen/swarm_specs_pb.ts";
 import { runsDockerd } from "./node-release.ts";
-import { stackLabel } from "./service-labels.ts";
 import { publishedTcpPortsIn } from "./state/called-ports.ts";
 import { ingressPortClaim } from "./state/claims.ts";
 import type { ClaimsView } from "./state/objects.ts";

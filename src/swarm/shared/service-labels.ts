@@ -1,4 +1,5 @@
 import { readLabel } from "../../lib/base/labels/read.ts";
+import { stackLabel } from "../../lib/base/labels/stack.ts";
 import { readyPortOf } from "../../lib/base/ready-port.ts";
 import { getOwn } from "../../lib/base/records.ts";
 import type { Config, Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
@@ -9,9 +10,6 @@ export const publicAddressLabel = "weft.public-address";
 
 /** The label of a node that accepts VXLAN only on the interface with its data path address. */
 export const dataPathOnlyLabel = "weft.data-path-only";
-
-/** The label that `docker stack deploy` puts on everything that it creates. */
-export const stackLabel = "com.docker.stack.namespace";
 
 /** Whether `docker exec` and the like on a manager reach the service's tasks on other nodes. */
 export function allowsRemoteCommands(service: Service | undefined): boolean {

@@ -1,9 +1,10 @@
 import { nameOfApiNode } from "../../../lib/base/api-node.ts";
 import { both } from "../../../lib/base/async.ts";
 import { overwriteLabel } from "../../../lib/base/content-manifest.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { VolumeStatus } from "../../../server/api/contract/mod.ts";
-import { type FileKind, mountsOf, oneOffLabel, stackLabel, takesPortsLabel } from "../stack/model.ts";
+import { type FileKind, mountsOf, oneOffLabel, takesPortsLabel } from "../stack/model.ts";
 import { contentSuffix } from "../stack/project-paths.ts";
 import {
   type DockerApi,

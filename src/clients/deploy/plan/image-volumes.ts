@@ -1,6 +1,7 @@
 // Keeps the volumes that have no name in the file. As with compose, such a path gets the volume that was there before. Pure.
 import { imageVolumeLabels, marksImageVolume } from "../../../lib/base/labels/generated.ts";
 import { readLabel } from "../../../lib/base/labels/read.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { Finding } from "../compose/model.ts";
 import { type Containers, slotOf } from "../observe/containers.ts";
@@ -14,7 +15,6 @@ import {
   type ServiceSpec,
   type Stack,
   type StackService,
-  stackLabel,
   withMounts,
 } from "../stack/model.ts";
 import { anonymousVolumeName } from "../stack/mounts.ts";

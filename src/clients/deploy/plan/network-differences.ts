@@ -12,18 +12,12 @@ import {
   tryParseCidr,
   tryParseIp,
 } from "../../../lib/base/ip.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { Finding } from "../compose/model.ts";
 import type { Network } from "../observe/docker-api.ts";
 import type { SwarmState } from "../observe/observe.ts";
-import {
-  type Labels,
-  type ServiceSpec,
-  type Stack,
-  type StackNetwork,
-  type SubnetConfig,
-  stackLabel,
-} from "../stack/model.ts";
+import type { Labels, ServiceSpec, Stack, StackNetwork, SubnetConfig } from "../stack/model.ts";
 import { addressLabelPattern } from "./handovers.ts";
 
 const mtuOption = "com.docker.network.driver.mtu";

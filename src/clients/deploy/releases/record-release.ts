@@ -1,9 +1,9 @@
 // Stores releases as configs of their stack. The caller holds the stack's lock.
 
 import { releaseLabels } from "../../../lib/base/labels/release.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { expiredReleases, type ReleaseProgress } from "../../../lib/release-records/mod.ts";
 import { type DockerApi, type StoredFile, withFilters } from "../observe/docker-api.ts";
-import { stackLabel } from "../stack/model.ts";
 import { encodeRelease, type Release, releasesIn } from "./releases.ts";
 
 export async function listReleases(api: DockerApi, stack: string): Promise<readonly Release[]> {

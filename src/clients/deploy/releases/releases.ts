@@ -6,6 +6,7 @@ import * as z from "zod";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { keptProtectionNotes } from "../../../lib/base/labels/protecting.ts";
 import { parseReleaseLabels, releaseLabels } from "../../../lib/base/labels/release.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import {
   decodeRelease,
@@ -29,7 +30,6 @@ import {
   mountsOf,
   type ServiceSpec,
   type Stack,
-  stackLabel,
   swarmName,
   withContentImage,
   withMounts,

@@ -1,12 +1,12 @@
 // The folders, secrets and configs that a rollout leaves behind.
 import { generatedLabel } from "../../../lib/base/labels/generated.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { compareCopies, noFiles } from "../folders/folder-copies.ts";
 import { replacingImages } from "../folders/folder-users.ts";
 import type { DockerApi } from "../observe/docker-api.ts";
 import { observeSwarm } from "../observe/observe.ts";
 import { filesOf, releasesIn } from "../releases/releases.ts";
-import { stackLabel } from "../stack/model.ts";
 import type { Applied } from "./rollback.ts";
 
 /** @returns a clause for each volume that has the files of the failed deployment after its rollback. */

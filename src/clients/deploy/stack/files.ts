@@ -3,10 +3,11 @@
 import { createHash, scryptSync } from "node:crypto";
 import { posix } from "node:path";
 import { generatedLabel } from "../../../lib/base/labels/generated.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { spellLabels } from "../../../lib/base/labels/stored-spellings.ts";
 import type { LocalFile } from "../compose/local-paths.ts";
 import type { ComposeFile, ComposeService } from "../compose/model.ts";
-import { type FileKind, type FileReference, stackLabel, type Translation } from "./model.ts";
+import type { FileKind, FileReference, Translation } from "./model.ts";
 
 const readable = 0o444;
 const executable = 0o555;

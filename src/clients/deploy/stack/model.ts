@@ -11,7 +11,6 @@ import type { Finding, Project } from "../compose/model.ts";
 
 /** The labels that `docker stack deploy` sets, by which `docker stack ps` and `rm` find a stack's objects. */
 export const takesPortsLabel = "weft.takes-ports-from";
-export const stackLabel = "com.docker.stack.namespace";
 export const imageLabel = "com.docker.stack.image";
 /** Marks a service of `weft run`, and names the service that it stands for. */
 export const oneOffLabel = "weft.one-off";

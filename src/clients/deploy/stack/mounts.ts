@@ -2,18 +2,11 @@ import { posix } from "node:path";
 import { contentLabel, contentName, contentUserLabel } from "../../../lib/base/content-manifest.ts";
 import { shell } from "../../../lib/base/foreign-text.ts";
 import { parseGoSize } from "../../../lib/base/go-values.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import type { LocalFile } from "../compose/local-paths.ts";
 import type { ComposeMount, ComposeService, ComposeVolume } from "../compose/model.ts";
 import { mountedFile } from "./files.ts";
-import {
-  cleanPath,
-  type FileReference,
-  type Mount,
-  type ProjectMount,
-  stackLabel,
-  swarmName,
-  type Translation,
-} from "./model.ts";
+import { cleanPath, type FileReference, type Mount, type ProjectMount, swarmName, type Translation } from "./model.ts";
 import { contentSuffix, projectPathOf, slug, volumeNameOf } from "./project-paths.ts";
 
 export interface Storage {

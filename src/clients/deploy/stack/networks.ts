@@ -1,7 +1,8 @@
 import { contains, formatCidr, nthAddress, sizeOf, tryParseCidr, tryParseIp } from "../../../lib/base/ip.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { ComposeNetwork, ComposeService } from "../compose/model.ts";
-import { type Labels, type Stack, stackLabel, type TaskTemplate, type Translation } from "./model.ts";
+import type { Labels, Stack, TaskTemplate, Translation } from "./model.ts";
 import { indexOf } from "./project-index.ts";
 
 /** A smaller range would soon run out. */

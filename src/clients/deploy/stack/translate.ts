@@ -1,6 +1,7 @@
 import { isOnlyForContainers } from "../../../lib/base/labels/mistakes.ts";
 import { isFeatureLabel, readLabel } from "../../../lib/base/labels/read.ts";
 import { routePortOf } from "../../../lib/base/labels/route-port.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { timeZoneFiles } from "../../../lib/base/system-paths.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { translateContainer, umaskLabels, withOwnName } from "./container.ts";
@@ -14,7 +15,6 @@ import {
   type Stack,
   type StackFile,
   type StackService,
-  stackLabel,
   swarmName,
   type Translation,
 } from "./model.ts";

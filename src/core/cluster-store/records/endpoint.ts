@@ -9,6 +9,7 @@ import {
   parseMac,
 } from "../../../lib/base/ip.ts";
 import { parseJson } from "../../../lib/base/json.ts";
+import { flag, text, texts } from "../../../lib/wire/json/go-fields.ts";
 
 /** A container's place on a network, as the store has it. The record has everything that other hosts need. */
 export interface EndpointRecord {
@@ -29,22 +30,12 @@ export interface EndpointRecord {
   readonly poolId: string;
 }
 
-const texts = z
-  .array(z.string())
-  .nullish()
-  .transform((value) => value ?? []);
 const endpointJson = z.object({
   id: z.string().min(1),
   name: z.string(),
-  anonymous: z
-    .boolean()
-    .nullish()
-    .transform((value) => value ?? false),
+  anonymous: flag,
   myAliases: texts,
-  sandbox: z
-    .string()
-    .nullish()
-    .transform((value) => value ?? ""),
+  sandbox: text,
   locator: z.string(),
   ep_iface: z.object({ addr: z.string(), mac: z.string(), v4PoolID: z.string() }),
 });

@@ -10,6 +10,7 @@ import {
   tryParseIp,
 } from "../../../lib/base/ip.ts";
 import { parseJsonObject } from "../../../lib/base/json.ts";
+import { flag, text } from "../../../lib/wire/json/go-fields.ts";
 import type { IpamPool, IpamPoolSpec, Network } from "../../network/mod.ts";
 import { addressSpace } from "./keys.ts";
 import { poolIdOf } from "./pools.ts";
@@ -23,14 +24,6 @@ export interface NetworkRecord {
 }
 
 const optionsLabel = "com.docker.network.generic";
-const text = z
-  .string()
-  .nullish()
-  .transform((value) => value ?? "");
-const flag = z
-  .boolean()
-  .nullish()
-  .transform((value) => value ?? false);
 const textMap = z
   .record(z.string(), z.string())
   .nullish()

@@ -123,8 +123,7 @@ async function findStored(leased: Leased, path: string, signal: AbortSignal): Pr
 }
 
 async function readIntoMemory(entry: ArchiveEntry): Promise<ArchivedFile> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of entry.body) chunks.push(chunk);
+  const chunks = await Array.fromAsync(entry.body);
   const bytes = Buffer.concat(chunks);
   return { bytes, digest: digestOf(bytes), sizeBytes: bytes.length, layerType: layerType(bytes) };
 }

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import * as z from "zod";
 import { messageOf } from "../../../lib/base/errors.ts";
-import { parseForeignJson } from "../../../lib/base/json.ts";
+import { isObject, parseForeignJson } from "../../../lib/base/json.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { anything, text, withFieldNames } from "../../../lib/wire/json/go-fields.ts";
 import type { ImageConfig } from "../model.ts";
@@ -146,8 +146,8 @@ export class DocumentError extends Error {
  */
 export function decodeManifest(bytes: Uint8Array, contentType: string | undefined): Manifest | Index {
   const json = parseJson("image manifest", bytes, maxManifestBytes);
-  const stated = isRecord(json) && typeof json["mediaType"] === "string" ? json["mediaType"] : contentType;
-  if (isRecord(json) && Array.isArray(json["manifests"])) return indexOf(json, stated ?? mediaTypes.ociIndex);
+  const stated = isObject(json) && typeof json["mediaType"] === "string" ? json["mediaType"] : contentType;
+  if (isObject(json) && Array.isArray(json["manifests"])) return indexOf(json, stated ?? mediaTypes.ociIndex);
   const manifest = check("image manifest", manifestSchema, json);
   return {
     kind: "manifest",
@@ -286,6 +286,7 @@ export function check<T extends z.ZodType>(what: string, schema: T, json: unknow
   throw new DocumentError(what, `${issue?.path.join(".") || "document"}: ${issue?.message ?? "malformed"}`);
 }
 
-function isRecord(json: unknown): json is Record<string, unknown> {
-  return typeof json === "object" && json !== null && !Array.isArray(json);
+/** Where an OCI layout has a blob. */
+export function blobPath(digest: string): string {
+  return `blobs/${digest.replace(":", "/")}`;
 }

@@ -12,6 +12,7 @@ import {
 import { configDescriptor, storeDocuments } from "./assemble.ts";
 import type { Catalog } from "./catalog.ts";
 import {
+  blobPath,
   type Descriptor,
   DocumentError,
   decodeConfig,
@@ -214,10 +215,6 @@ async function readOciBlob(blob: Descriptor, read: ReadFile, maxBytes: number): 
   const bytes = await read(blobPath(blob.digest), maxBytes);
   if (digestOf(bytes) !== blob.digest) throw mismatch(blob);
   return bytes;
-}
-
-function blobPath(digest: string): string {
-  return `blobs/${digest.replace(":", "/")}`;
 }
 
 function mismatch(blob: Descriptor): EngineError {

@@ -1,3 +1,4 @@
+import { leaveGroup } from "../../../lib/base/groups.ts";
 import { type ConfigDocument, chainIds, type Descriptor, type Manifest } from "./codec.ts";
 import { isDigest } from "./reference.ts";
 
@@ -80,9 +81,9 @@ export class RecordIndex {
     const image = this.#records.get(name)?.image;
     this.#records.delete(name);
     if (image === undefined) return;
-    leave(this.#names, image.id, name);
+    leaveGroup(this.#names, image.id, name);
     if (this.#names.has(image.id)) return;
-    for (const key of chainIds(image.document.diffIds)) leave(this.#users, key, image.id);
+    for (const key of chainIds(image.document.diffIds)) leaveGroup(this.#users, key, image.id);
   }
 
   /** The ids of the images that have this snapshot, at the top or below. */
@@ -112,12 +113,6 @@ export class RecordIndex {
 
 function join(groups: Map<string, Set<string>>, key: string, member: string): void {
   groups.set(key, (groups.get(key) ?? new Set<string>()).add(member));
-}
-
-function leave(groups: Map<string, Set<string>>, key: string, member: string): void {
-  const group = groups.get(key);
-  group?.delete(member);
-  if (group?.size === 0) groups.delete(key);
 }
 
 function byText(one: string, other: string): number {

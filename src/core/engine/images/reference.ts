@@ -1,4 +1,4 @@
-import { EngineError } from "../../../lib/base/errors.ts";
+import { type EngineError, invalid } from "../../../lib/base/errors.ts";
 
 /**
  * A normalised image name: `domain/path[:tag][@digest]`. Grammar and defaults follow
@@ -123,10 +123,6 @@ function badDigest(digest: string): EngineError {
   if (!anyDigestPattern.test(digest)) return invalid("invalid reference format");
   if (digest.startsWith("sha256:")) return invalid("invalid checksum digest length");
   return invalid("unsupported digest algorithm");
-}
-
-function invalid(message: string): EngineError {
-  return new EngineError("invalid", message);
 }
 
 /** The name under which an image is listed after a pull of `term`. @throws {EngineError} `invalid` */

@@ -4,6 +4,7 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { getOwn, setOwn } from "../../../lib/base/records.ts";
 import type { Containerd } from "../containerd/mod.ts";
 import {
+  blobPath,
   chainIds,
   decodeManifest,
   digestOf,
@@ -51,9 +52,8 @@ export function chooseImages(
 ): readonly Saved[] {
   const chosen = new Map<string, { entry: CatalogEntry; names: Set<string> }>();
   const add = (entry: CatalogEntry, name: string | undefined) => {
-    const saved = chosen.get(entry.id) ?? { entry, names: new Set<string>() };
+    const saved = chosen.getOrInsert(entry.id, { entry, names: new Set<string>() });
     if (name !== undefined) saved.names.add(name);
-    chosen.set(entry.id, saved);
   };
   for (const term of terms) {
     const named = /^(sha256:)?[a-f0-9]{64}$/.test(term) ? undefined : parseReference(term);
@@ -272,8 +272,4 @@ function repositories(images: readonly Described[]): Readonly<Record<string, Rea
 function tagged(name: string): string {
   const reference = parseReference(name);
   return `${familiarName(reference)}:${reference.tag ?? defaultTag}`;
-}
-
-function blobPath(digest: string): string {
-  return `blobs/${digest.replace(":", "/")}`;
 }

@@ -6,7 +6,6 @@ import type { LiveContainer } from "./container.ts";
 import type { LifecycleContext } from "./context.ts";
 import { dependenciesOf, inDependencyOrder } from "./dependencies.ts";
 import { nextRestartDelayMs, restartsAfterExit } from "./restart.ts";
-import { failureText } from "./start-failure.ts";
 
 /** The functions that are needed to start containers. */
 interface StartActions {
@@ -139,7 +138,7 @@ export class PolicyStarts {
         if (signal.aborted) return;
         this.#context.log.warn("cannot restart a container under its restart policy", {
           container: container.id,
-          error: failureText(error),
+          error: messageOf(error),
         });
         await this.retry(container, changes);
       }

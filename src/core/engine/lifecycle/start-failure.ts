@@ -1,5 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { EngineError, messageOf } from "../../../lib/base/errors.ts";
+import { EngineError } from "../../../lib/base/errors.ts";
 import { rawMessage } from "../containerd/mod.ts";
 
 /** The reason why a process could not be started, with its exit code. */
@@ -59,9 +59,4 @@ function exitCodeFor(text: string): number {
     return 127;
   if (has("permission denied", "not a directory", "is a directory")) return 126;
   return 128;
-}
-
-/** The message for `State.Error`. */
-export function failureText(error: unknown): string {
-  return error instanceof EngineError ? error.message : messageOf(error);
 }

@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../lib/base/errors.ts";
+import { isWithin } from "../../../lib/base/paths.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { MountPoint } from "../model.ts";
 import type { OciMount } from "./oci.ts";
@@ -85,16 +86,12 @@ export function checkPropagation(mountInfo: string, source: string, propagation:
   let around: HostMount | undefined;
   for (const line of mountInfo.split("\n")) {
     const mount = parseHostMount(line);
-    if (mount === undefined || !isBelow(source, mount.place)) continue;
+    if (mount === undefined || !isWithin(source, mount.place)) continue;
     if (around === undefined || mount.place.length >= around.place.length) around = mount;
   }
   if (around === undefined || around.isShared || (kind === "slave" && around.isSlave)) return;
   const wanted = kind === "shared" ? "shared" : "shared or slave";
   throw new EngineError("internal", `path ${source} is mounted on ${around.place} but it is not a ${wanted} mount`);
-}
-
-function isBelow(path: string, place: string): boolean {
-  return place === "/" || path === place || path.startsWith(`${place}/`);
 }
 
 function parseHostMount(line: string): HostMount | undefined {

@@ -1,5 +1,6 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { isUnreadable, unless } from "../../../lib/base/missing.ts";
+import { signalQuietly } from "../../../lib/base/process-group.ts";
 import { sigkill } from "../signals.ts";
 import { shimOf } from "./shim.ts";
 
@@ -75,7 +76,7 @@ export class Throttle {
   signal(number: number): boolean {
     const pid = this.#initPid();
     if (!this.isBehind || pid === undefined || findShim(this.#containerId, pid) === undefined) return false;
-    signal(pid, number);
+    signalQuietly(pid, number);
     if (number === sigkill) this.#liftFor(endMs);
     return true;
   }
@@ -91,7 +92,7 @@ export class Throttle {
     if (stopped === undefined) return;
     this.#stopped = undefined;
     stopped.pulse[Symbol.dispose]();
-    signal(stopped.shim, "SIGCONT");
+    signalQuietly(stopped.shim, "SIGCONT");
   }
 
   #total(): number {
@@ -105,7 +106,7 @@ export class Throttle {
     // If there is still too much output then, the next write stops the shim again.
     const pulse = this.#clock.after(pulseMs, () => this.resume());
     this.#stopped = { shim, pulse };
-    signal(shim, "SIGSTOP");
+    signalQuietly(shim, "SIGSTOP");
   }
 }
 
@@ -115,18 +116,10 @@ export class Throttle {
  */
 export function releaseShim(containerId: string, initPid: number): void {
   const shim = findShim(containerId, initPid);
-  if (shim !== undefined) signal(shim, "SIGCONT");
+  if (shim !== undefined) signalQuietly(shim, "SIGCONT");
 }
 
 /** An error here would end weftd. Without the shim's pid, output is only not slowed down for a moment. */
 function findShim(containerId: string, initPid: number | undefined): number | undefined {
   return unless(isUnreadable, () => shimOf(containerId, initPid));
-}
-
-function signal(pid: number, which: NodeJS.Signals | number): void {
-  try {
-    process.kill(pid, which);
-  } catch {
-    // The process has ended.
-  }
 }

@@ -7,6 +7,7 @@ import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { isNotShown } from "../../../lib/base/missing.ts";
+import { signalQuietly } from "../../../lib/base/process-group.ts";
 import { environmentFor } from "../../../lib/base/program-environment.ts";
 import { readOrUndefined } from "../../../lib/base/read-text.ts";
 import { raiseDescriptor } from "../ffi/descriptors.ts";
@@ -89,12 +90,7 @@ function isAlive({ pid, startedAt }: Holder): boolean {
 }
 
 export function endHolder(holder: Holder): void {
-  if (!isAlive(holder)) return;
-  try {
-    process.kill(holder.pid, "SIGKILL");
-  } catch {
-    // The process has already ended.
-  }
+  if (isAlive(holder)) signalQuietly(holder.pid, "SIGKILL");
 }
 
 /** The start time of a process: field 22 of /proc/PID/stat (proc(5)). The name before it may contain anything. */

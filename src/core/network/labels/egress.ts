@@ -3,7 +3,7 @@
 import { familyOf, type IpAddress, isSpecial, tryParseIp } from "../../../lib/base/ip.ts";
 import type { Labels } from "../../../lib/base/labels/model.ts";
 import { readLabel } from "../../../lib/base/labels/read.ts";
-import { stackLabel } from "./stack.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 
 export type Egress =
   | { readonly kind: "address"; readonly address: IpAddress }

@@ -8,10 +8,10 @@ import type { Labels } from "../../../lib/base/labels/model.ts";
 import { isLifted } from "../../../lib/base/labels/protecting.ts";
 import { publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
 import { findLabel, readLabel } from "../../../lib/base/labels/read.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { type LabelName, labelTable } from "../../../lib/base/labels/table.ts";
 import { egressOf, gatewayNamesOf } from "./egress.ts";
 import { isNamedOnly, namedPorts, type ServicePort } from "./service-port.ts";
-import { stackLabel } from "./stack.ts";
 
 interface Setting<Source, Stored extends z.ZodType = z.ZodType> {
   readonly label: LabelName;

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
+import { composeLabels, stackLabel, stackOf } from "../../../lib/base/labels/stack.ts";
 import { closedLabels, isEnforcedOn, type Labels, policyLabelsIn } from "../labels/policy.ts";
 import { isPlainName, type RulePeer } from "../labels/policy-rules.ts";
-import { composeLabels, stackLabel, stackOf } from "../labels/stack.ts";
 import type { Identity, Owner, Workload } from "../model/owner.ts";
 
 /** These limit a gossip record to about 11 kB. One that is too large for a packet travels over TCP. */

@@ -5,7 +5,6 @@
 
 export * from "../labels/policy.ts";
 export * from "../labels/policy-rules.ts";
-export { stackOf } from "../labels/stack.ts";
 export { classOf, privateRanges, specialRanges } from "./address-classes.ts";
 export type { ClientSources } from "./client-sources.ts";
 export { type HostPolicy, type Participant, policyDigest } from "./host-policy.ts";

@@ -2,6 +2,7 @@
 // kernel with them.
 
 import { contains, type IpAddress } from "../../../lib/base/ip.ts";
+import { stackOf } from "../../../lib/base/labels/stack.ts";
 import { acceptedPolicy, hasPolicy, type Labels, type Mode } from "../labels/policy.ts";
 import {
   type PortProtocol,
@@ -12,7 +13,6 @@ import {
   type RulePeer,
   type Side,
 } from "../labels/policy-rules.ts";
-import { stackOf } from "../labels/stack.ts";
 import type { Identity, Workload } from "../model/owner.ts";
 import type { AddressClass } from "./address-classes.ts";
 import { identityKeys, type KeyExists, peerFor, peerKeys } from "./identity.ts";

@@ -1,6 +1,6 @@
 import type { RouteFor } from "../../../lib/api/call.ts";
 import { contractRoutes } from "../../../lib/api/contract-routes.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import type { Doctor } from "../doctor.ts";
 import type { doctorOperations } from "./contract.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import { stackLabel } from "../../../swarm/shared/mod.ts";
 import { serviceMeant } from "./service-names.ts";
 
 function service(stack: string, name: string, network: string) {

@@ -1,13 +1,20 @@
 // The causes of failing calls that are facts in the swarm's records or a kernel's. Nothing here is inferred from counts.
 
-import { timestampMs } from "@bufbuild/protobuf/wkt";
 import * as z from "zod";
 import { isLoopback } from "../../../lib/base/ip.ts";
 import { DoctorCalls } from "../../../lib/wire/gen/node_doctor_pb.ts";
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { ipField, portField } from "../../../lib/wire/json/fields.ts";
-import { answersOf, type NodeClient, slotName, stateOf, taskName } from "../../../swarm/shared/mod.ts";
+import {
+  answersOf,
+  changedMs,
+  type NodeClient,
+  nameOfService,
+  slotName,
+  stateOf,
+  taskName,
+} from "../../../swarm/shared/mod.ts";
 import type { Call, FailingCalls } from "../../traffic/mod.ts";
 import {
   type Callee,
@@ -76,7 +83,7 @@ export function endedTaskAt(
   address: string,
   { caller, services, tasks }: Records & { readonly caller: string },
 ): CallCause | undefined {
-  const callerId = services.find((service) => nameOf(service) === caller)?.id;
+  const callerId = services.find((service) => nameOfService(service) === caller)?.id;
   const own = tasks.filter(({ serviceId }) => serviceId === callerId).flatMap(({ networks }) => networks);
   const networkIds = new Set(own.map(({ network }) => network?.id));
   const holders = tasks.filter(({ networks }) =>
@@ -85,7 +92,7 @@ export function endedTaskAt(
   const [last] = holders.toSorted((a, b) => changedMs(b) - changedMs(a));
   if (last === undefined || holders.some((task) => stateOf(task) <= TaskState.RUNNING)) return undefined;
 
-  const service = nameOf(services.find(({ id }) => id === last.serviceId));
+  const service = nameOfService(services.find(({ id }) => id === last.serviceId));
   if (service === "") return undefined;
   const restart = run`docker service update --force ${caller}`;
   const lastingFix = `let ${caller} look the name up again regularly, or call the virtual IP of ${service}`;
@@ -120,7 +127,7 @@ async function causeAtCallee(
 ): Promise<Explanation | undefined> {
   const { to } = call;
   const hasNotOpened = symptom === "refused" || symptom === "unanswered";
-  const service = services.find((one) => to.kind === "service" && nameOf(one) === to.name);
+  const service = services.find((one) => to.kind === "service" && nameOfService(one) === to.name);
   if (service === undefined) return undefined;
   const own = tasks.filter(({ serviceId }) => serviceId === service.id);
   const running = own.filter((task) => stateOf(task) === TaskState.RUNNING);
@@ -197,7 +204,7 @@ function reachedLimit(
 
 /** Pure. */
 export function withoutTask(service: Service, tasks: readonly Task[], nowMs: number): CallCause {
-  const name = nameOf(service);
+  const name = nameOfService(service);
   return {
     kind: "no-task",
     what: `${name} has no running task, because ${whyNoTaskRuns(service, tasks, nowMs)}`,
@@ -212,16 +219,7 @@ export function isScaledToZero({ spec }: Service): boolean {
   return spec?.mode.case === "replicated" && spec.mode.value.replicas === 0n;
 }
 
-export function nameOf(service: Service | undefined): string {
-  return service?.spec?.annotations?.name ?? "";
-}
-
 /** Such as `14:05:30 UTC`. */
 export function timeOf(ms: number): string {
   return `${new Date(ms).toISOString().slice(11, 19)} UTC`;
-}
-
-function changedMs({ status }: Task): number {
-  const time = status?.appliedAt ?? status?.timestamp;
-  return time === undefined ? 0 : timestampMs(time);
 }

@@ -8,10 +8,11 @@ import {
   isMistake,
 } from "../../../lib/problems/mod.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { nameOfService } from "../../../swarm/shared/mod.ts";
 import { type FailureReport, readFailedLookups } from "../../lookups/mod.ts";
 import { type Cause, cause } from "../host/check.ts";
 import { advise, run } from "../remedy.ts";
-import { isScaledToZero, nameOf, withoutTask } from "./call-causes.ts";
+import { isScaledToZero, withoutTask } from "./call-causes.ts";
 import { about, type SwarmCause, type SwarmCheck, type SwarmResult } from "./check.ts";
 
 /** Reports the names that services do not get. Many programs ask for names that do not exist, so most are notes. */
@@ -97,7 +98,7 @@ function causeOf(failure: FailedLookup, { services, nowMs }: Facts): Cause | und
   if (lastSeenMs - firstSeenMs < minDurationMs) return undefined;
 
   // The check of services reports those that should have tasks.
-  const wanted = services.find((one) => hint?.kind === "no-task" && nameOf(one) === hint.name);
+  const wanted = services.find((one) => hint?.kind === "no-task" && nameOfService(one) === hint.name);
   if (wanted !== undefined && isScaledToZero(wanted)) {
     const { what, remedy } = withoutTask(wanted, [], nowMs);
     return cause("WEFT674", "error", { ...texts, evidence: [what, ...texts.evidence], remedy });

@@ -1,4 +1,4 @@
-import { stackOf } from "../../../core/network/mod.ts";
+import { stackOf } from "../../../lib/base/labels/stack.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { networksOfService } from "../../../swarm/shared/mod.ts";
 import { isProxyService } from "../../http-routing/mod.ts";

@@ -1,6 +1,6 @@
 import type { Call, RouteFor } from "../../../lib/api/call.ts";
 import { contractRoutes } from "../../../lib/api/contract-routes.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { splice } from "../../../lib/base/splice.ts";
 import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import type { EdgeApi } from "../edge.ts";

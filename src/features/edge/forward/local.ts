@@ -5,6 +5,7 @@ import type { Kernel, Netns } from "../../../core/kernel/mod.ts";
 import type { ContainerNetworks } from "../../../core/network/mod.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
+import { isIdOf } from "../../../lib/base/ids.ts";
 import { familyOf, type IpAddress, isUnspecified, parseIp } from "../../../lib/base/ip.ts";
 import { readSockets } from "../../../lib/base/socket-table.ts";
 
@@ -18,11 +19,6 @@ export interface LocalDeps {
 const connectTimeoutMs = 3000;
 const loopback = { 4: parseIp("127.0.0.1"), 6: parseIp("::1") } as const;
 const resolverAddress = "127.0.0.11";
-
-/** Whether the term is meant as an id. Short prefixes are not, because names such as `db` look like them. */
-export function isIdOf(id: string, term: string): boolean {
-  return term.length >= 12 && id.startsWith(term);
-}
 
 /** Finds a container by name or id, or a task's by `web` or `web.1`. Running containers come first. Pure. */
 export function findContainer(records: readonly ContainerRecord[], term: string): ContainerRecord | undefined {

@@ -2,6 +2,7 @@ import * as z from "zod";
 import type { ContainerList } from "../../../core/engine/mod.ts";
 import { EngineError, hasCode, ifNotFound, messageOf } from "../../../lib/base/errors.ts";
 import { allVisible } from "../../../lib/base/foreign-text.ts";
+import { isIdOf } from "../../../lib/base/ids.ts";
 import { describeMissingNodes } from "../../../lib/problems/mod.ts";
 import { EdgeCalls } from "../../../lib/wire/gen/node_edge_pb.ts";
 import type { Node, Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
@@ -14,7 +15,7 @@ import {
   nameOfNode,
   type Swarm,
 } from "../../../swarm/shared/mod.ts";
-import { findContainer, isIdOf, notRunning } from "./local.ts";
+import { findContainer, notRunning } from "./local.ts";
 
 export interface LocateDeps {
   readonly containers: Pick<ContainerList, "list">;

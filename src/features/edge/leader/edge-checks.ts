@@ -17,6 +17,7 @@ import {
   isHostPort,
   isLive,
   nameOfNode,
+  networksOfService,
   resourcesOf,
   unsupportedNodesWarning,
   type View,
@@ -82,9 +83,8 @@ function isOneLink(network: Network): boolean {
   return new Set(subnetsOf(network).map(({ vni }) => vni)).size <= 1;
 }
 
-function networksOf(view: View, { task, networks }: ServiceSpec): readonly (Network | undefined)[] {
-  const attachments = task !== undefined && task.networks.length > 0 ? task.networks : networks;
-  return attachments
+function networksOf(view: View, spec: ServiceSpec): readonly (Network | undefined)[] {
+  return networksOfService({ spec })
     .map(({ target }) => view.get("network", target))
     .map((network) => network && decodeNetwork(network));
 }

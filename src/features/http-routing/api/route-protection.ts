@@ -5,10 +5,10 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Call } from "../../../lib/api/call.ts";
 import { decodeBody } from "../../../lib/api/go-json.ts";
 import { keptProtectionNotes } from "../../../lib/base/labels/protecting.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { type Secret, SecretSchema, type Service, ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { RouteModules, ServiceChange } from "../../../swarm/feature/mod.ts";
-import { stackLabel } from "../../../swarm/shared/mod.ts";
 import {
   affectsRoutes,
   describeRefusal,

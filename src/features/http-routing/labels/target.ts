@@ -1,3 +1,4 @@
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { namedPortLabel } from "../model.ts";
 import type { TraefikSettings } from "../traefik-settings/model.ts";
@@ -20,7 +21,7 @@ export interface ServiceFacts {
 
 /** Empty for the labels of an object that is in no stack. */
 export function stackOf(labels: Readonly<Record<string, string>>): string {
-  return labels["com.docker.stack.namespace"] ?? "";
+  return labels[stackLabel] ?? "";
 }
 
 export interface NetworkRule {

@@ -3,7 +3,7 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { shell } from "../../../lib/base/foreign-text.ts";
 import type { Config, Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { ConfigSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
-import type { ServiceChanges, ServiceRecords } from "../../../swarm/shared/mod.ts";
+import { nameOfService, type ServiceChanges, type ServiceRecords } from "../../../swarm/shared/mod.ts";
 import { proxyServiceName } from "../proxy-service.ts";
 import { decodeRules, encodeRules, type LabelRules, proxySetOf } from "../proxy-sets.ts";
 import type { SwarmFacts } from "../service.ts";
@@ -77,7 +77,7 @@ function settingsToStartFrom(
 ): TraefikSettings {
   const earlierName = before.service?.name;
   const isDropped = traefikService === "";
-  const isOtherService = service !== undefined && earlierName !== undefined && earlierName !== nameOf(service);
+  const isOtherService = service !== undefined && earlierName !== undefined && earlierName !== nameOfService(service);
   return isDropped || isOtherService ? defaultTraefik : before;
 }
 
@@ -87,7 +87,7 @@ function reasonOf(
 ): string {
   if (service === undefined) return message;
 
-  const reason = `service ${nameOf(service)}: ${message}`;
+  const reason = `service ${nameOfService(service)}: ${message}`;
   if (hasFiles) return reason;
   return `${reason}; name its files with --traefik-file, or use only labels with --traefik-service ''`;
 }
@@ -108,12 +108,14 @@ function withoutNewSettings({ before, isServing }: Reader, reason: string): Chos
 
 /** The Traefik that was read earlier; else, for the first set, the only one, or the only one on port 80 or 443. */
 function findTraefik(swarm: TraefikObjects, { cluster, before }: Reader): Service | undefined {
-  if (before?.service !== undefined) return swarm.services.find((one) => nameOf(one) === before.service?.name);
+  if (before?.service !== undefined) return swarm.services.find((one) => nameOfService(one) === before.service?.name);
   if (cluster !== "" || before?.provider !== undefined) return undefined;
   const all = unreadTraefiks(swarm, cluster);
   const outer = all.filter((one) => portsOf(one).some(({ publishedPort }) => [80, 443].includes(publishedPort)));
   if (outer.length === 1 || all.length <= 1) return outer[0] ?? all[0];
-  throw new SettingsError(`${all.map(nameOf).sort().join(" and ")} run Traefik; name one with --traefik-service`);
+  throw new SettingsError(
+    `${all.map(nameOfService).sort().join(" and ")} run Traefik; name one with --traefik-service`,
+  );
 }
 
 /** The services that run Traefik, without those that other sets of proxies replace. */
@@ -122,11 +124,11 @@ function unreadTraefiks({ services }: TraefikObjects, cluster: string): readonly
     .flatMap((one) => proxySetOf(one) ?? [])
     .filter(({ settings }) => settings.cluster !== cluster);
   const taken = new Set(others.map(({ rules }) => rules?.traefik?.service?.name));
-  return services.filter((one) => runsTraefik(one) && !taken.has(nameOf(one)));
+  return services.filter((one) => runsTraefik(one) && !taken.has(nameOfService(one)));
 }
 
 function otherTraefiks(swarm: TraefikObjects, { cluster }: Reader, chosen: Service | undefined): readonly string[] {
-  const names = unreadTraefiks(swarm, cluster).flatMap((one) => (one === chosen ? [] : nameOf(one)));
+  const names = unreadTraefiks(swarm, cluster).flatMap((one) => (one === chosen ? [] : nameOfService(one)));
   return names.map(
     (name) =>
       `The settings of ${name}, which runs Traefik, were not read. To replace it by proxies of its own, run: ${shell`weft http enable --cluster NAME --http PORT --https PORT --traefik-service ${name}`}`,
@@ -134,24 +136,23 @@ function otherTraefiks(swarm: TraefikObjects, { cluster }: Reader, chosen: Servi
 }
 
 function sourceNote(settings: TraefikSettings, service: Service | undefined, files: readonly SettingsFile[]): string {
-  const sources = [...(service === undefined ? [] : [`service ${nameOf(service)}`]), ...files.map(({ name }) => name)];
+  const sources = [
+    ...(service === undefined ? [] : [`service ${nameOfService(service)}`]),
+    ...files.map(({ name }) => name),
+  ];
   const read = sources.length === 0 ? "" : `Read Traefik's settings from ${sources.join(", ")}.`;
   if (settings.provider !== undefined) return read || "Traefik's settings stay as they were read earlier.";
   return `${read} No static settings of Traefik were read, so labels alone decide: routes may be open that its constraints or entry points kept closed. To read them, add --traefik-service or --traefik-file.`.trim();
 }
 
 function serviceNamed({ services }: TraefikObjects, name: string): Service {
-  const found = services.find((one) => nameOf(one) === name || one.id === name);
+  const found = services.find((one) => nameOfService(one) === name || one.id === name);
   if (found !== undefined) return found;
   throw new EngineError("not-found", `cannot read Traefik's settings: there is no service ${JSON.stringify(name)}`);
 }
 
 function networksOf({ spec }: Service, { networkOf }: TraefikObjects) {
   return [...(spec?.task?.networks ?? []), ...(spec?.networks ?? [])].flatMap(({ target }) => networkOf(target) ?? []);
-}
-
-function nameOf({ spec }: Service): string {
-  return spec?.annotations?.name ?? "";
 }
 
 function savedConfigs(configs: readonly Config[], cluster: string): readonly Config[] {

@@ -1,7 +1,7 @@
 import { drained } from "../../../lib/api/backpressure.ts";
 import type { Call, Reply, RouteFor } from "../../../lib/api/call.ts";
 import { contractRoutes } from "../../../lib/api/contract-routes.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import { type FollowReport, followLookups, readFailedLookups } from "../mod.ts";
 import type { lookupOperations } from "./contract.ts";

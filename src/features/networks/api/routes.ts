@@ -1,8 +1,8 @@
 import type { RouteFor } from "../../../lib/api/call.ts";
 import { contractRoutes } from "../../../lib/api/contract-routes.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody } from "../../../lib/api/go-json.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import { readProgress, updateNetwork } from "../mod.ts";
 import type { NetworkViews } from "../views.ts";

@@ -1,8 +1,8 @@
 import { parseRule, type Target } from "../../../core/network/mod.ts";
 import type { Call, RouteFor } from "../../../lib/api/call.ts";
 import { contractRoutes } from "../../../lib/api/contract-routes.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody } from "../../../lib/api/go-json.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import type { PolicyControl } from "../control.ts";
 import { flowJson } from "../flow-log/mod.ts";

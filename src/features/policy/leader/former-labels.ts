@@ -1,6 +1,7 @@
 // Remembers what protected the removed services and networks of a stack. Without that, `docker stack rm` and a
 // deployment of an old file would open them.
 import * as z from "zod";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { textMap } from "../../../lib/wire/json/fields.ts";
 import {
   type Draft,
@@ -8,7 +9,6 @@ import {
   type ResourceKind,
   readResource,
   resourceId,
-  stackLabel,
   type View,
   writeResource,
 } from "../../../swarm/shared/mod.ts";

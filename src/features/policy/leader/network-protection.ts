@@ -4,8 +4,9 @@
 import { policyLabels } from "../../../core/network/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { isLifted, liftingAdvice, liftingLabel, protects } from "../../../lib/base/labels/protecting.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import type { Network } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import { type Draft, stackLabel } from "../../../swarm/shared/mod.ts";
+import type { Draft } from "../../../swarm/shared/mod.ts";
 import { formerLabelsOf, writeFormerLabels } from "./former-labels.ts";
 
 /** Completes the creation or removal of a network. @throws {EngineError} `conflict` if it returns without its rules. */

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { NetworkSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { Mount_Type } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { objects, services, specOf, versionOf } from "../../../swarm/manager/control/testing-services.ts";
-import { stackLabel } from "../../../swarm/shared/mod.ts";
 import { protectNetwork } from "./network-protection.ts";
 import { protectingCases } from "./testing-protections.ts";
 import { type Labels, openSwarm, stored } from "./testing-routes.ts";

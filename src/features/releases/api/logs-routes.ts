@@ -4,11 +4,12 @@ import type { Call, Reply, RouteFor } from "../../../lib/api/call.ts";
 import { contractRoutes } from "../../../lib/api/contract-routes.ts";
 import { unlessMissing } from "../../../lib/api/errors.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { isConnectionError, parseLoggedRequest, proxySlot } from "../../../lib/base/request-log.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { RouteModules } from "../../../swarm/feature/mod.ts";
-import { stackLabel } from "../../../swarm/shared/mod.ts";
+import { nameOfService } from "../../../swarm/shared/mod.ts";
 import { proxySetOf } from "../../http-routing/mod.ts";
 import type { deployOperations } from "./contract.ts";
 
@@ -16,16 +17,14 @@ const { jsonLine, streamRoute } = contractRoutes<typeof deployOperations, RouteM
 
 export const logsRoutes: readonly RouteFor<RouteModules>[] = [streamRoute("GET /weft/logs", { handle: stackLogs })];
 
-function nameOf({ spec }: Service): string {
-  return spec?.annotations?.name ?? "";
-}
-
 /** The services of the stack that are among `names`, which are separated by commas. No name means all. */
 function chooseServices(
   services: readonly Service[],
   { stack, names }: { readonly stack: string; readonly names: string },
 ): ReadonlySet<string> {
-  const inStack = services.filter(({ spec }) => getOwn(spec?.annotations?.labels, stackLabel) === stack).map(nameOf);
+  const inStack = services
+    .filter(({ spec }) => getOwn(spec?.annotations?.labels, stackLabel) === stack)
+    .map(nameOfService);
   if (inStack.length === 0) throw new EngineError("not-found", `nothing found in stack: ${stack}`);
 
   const wanted = names.split(",").filter((name) => name !== "");
@@ -42,12 +41,14 @@ async function stackLogs({ query, gone }: Call, { swarm }: RouteModules): Promis
   const chosen = chooseServices(services, { stack, names: query.text("services") });
 
   const isForRequests = query.flag("requests");
-  const sources = services.filter((one) => (isForRequests ? proxySetOf(one) !== undefined : chosen.has(nameOf(one))));
+  const sources = services.filter((one) =>
+    isForRequests ? proxySetOf(one) !== undefined : chosen.has(nameOfService(one)),
+  );
   if (sources.length === 0) {
     throw new EngineError("not-found", "no requests are logged, because HTTP routing is not enabled");
   }
 
-  const names = new Map(sources.map((one) => [one.id, nameOf(one)]));
+  const names = new Map(sources.map((one) => [one.id, nameOfService(one)]));
   const tail = query.integer("tail");
   const options = {
     stdout: true,

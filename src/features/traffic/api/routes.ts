@@ -1,8 +1,7 @@
 import { deliver } from "../../../lib/api/backpressure.ts";
 import type { Call, Reply, RouteFor } from "../../../lib/api/call.ts";
 import { contractRoutes } from "../../../lib/api/contract-routes.ts";
-import { invalid } from "../../../lib/api/errors.ts";
-import { EngineError, hasCode } from "../../../lib/base/errors.ts";
+import { EngineError, hasCode, invalid } from "../../../lib/base/errors.ts";
 import type { RouteModules } from "../../../swarm/feature/mod.ts";
 import type { NodeTraffic } from "../../../swarm/shared/mod.ts";
 import type { HostTraffic } from "../host-traffic.ts";

@@ -1,6 +1,5 @@
-import { invalid } from "../../../lib/api/errors.ts";
 import { foldedName } from "../../../lib/api/go-json.ts";
-import { messageOf } from "../../../lib/base/errors.ts";
+import { invalid, messageOf } from "../../../lib/base/errors.ts";
 
 /**
  * Refuses JSON that an authorization plugin could read in another way than weftd does. Of a field that is there twice,

@@ -14,10 +14,9 @@ import {
   withDefaultPrivileges,
 } from "../../../core/engine/mod.ts";
 import type { EndpointRequest } from "../../../core/network/mod.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { anything, decodeBody, decodeNamed, withFieldNames } from "../../../lib/api/go-json.ts";
 import type { ApiVersion } from "../../../lib/api/version.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { EngineError, invalid } from "../../../lib/base/errors.ts";
 import { type IpAddress, tryParseIp } from "../../../lib/base/ip.ts";
 import { getOwn, setOwn } from "../../../lib/base/records.ts";
 import { shownHostConfig } from "../shapes/host-config.ts";

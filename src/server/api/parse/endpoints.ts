@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { EndpointRequest } from "../../../core/network/mod.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { integer, text, textMap, texts } from "../../../lib/api/go-json.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { type IpAddress, type MacAddress, tryParseIp, tryParseMac } from "../../../lib/base/ip.ts";
 
 export const endpointBody = z

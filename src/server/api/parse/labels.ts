@@ -1,6 +1,6 @@
 // Takes the labels of a request for one of the swarm's objects.
 
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { findInvalidLabels } from "../../../lib/base/labels/mistakes.ts";
 import type { LabelledObject, Labels } from "../../../lib/base/labels/model.ts";
 import { spellSentLabels } from "../../../lib/base/labels/stored-spellings.ts";

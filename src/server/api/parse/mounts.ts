@@ -1,8 +1,7 @@
 import * as z from "zod";
 import { checkVolumeName, type MountSpec } from "../../../core/engine/mod.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { flag, integer, text, textMap } from "../../../lib/api/go-json.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { EngineError, invalid } from "../../../lib/base/errors.ts";
 import { optional } from "./swarm-fields.ts";
 
 const propagations = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];

@@ -1,8 +1,8 @@
 import * as z from "zod";
 import type { IpamPoolSpec, NetworkSpec, Scope } from "../../../core/network/mod.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody, flag, optionalFlag, text, textMap } from "../../../lib/api/go-json.ts";
 import type { ApiVersion } from "../../../lib/api/version.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { type Cidr, type IpAddress, tryParseCidr, tryParseIp } from "../../../lib/base/ip.ts";
 import { spellLabels, spellNetworkOptions } from "../../../lib/base/labels/stored-spellings.ts";
 import { setOwn } from "../../../lib/base/records.ts";

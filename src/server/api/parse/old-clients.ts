@@ -1,5 +1,5 @@
-import { invalid } from "../../../lib/api/errors.ts";
 import type { ApiVersion } from "../../../lib/api/version.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 
 type Json = Readonly<Record<string, unknown>>;

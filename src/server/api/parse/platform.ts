@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import * as z from "zod";
-import { invalid } from "../../../lib/api/errors.ts";
 import { withFieldNames } from "../../../lib/api/go-json.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 
 const wireForm = z.object({
   os: z.string().optional(),

@@ -1,5 +1,5 @@
 import type { PortPublish } from "../../../core/network/mod.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { type IpAddress, tryParseIp } from "../../../lib/base/ip.ts";
 
 type Protocol = PortPublish["protocol"];

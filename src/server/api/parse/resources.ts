@@ -8,15 +8,9 @@ import {
   type Ulimit,
   withDefaultUlimits,
 } from "../../../core/engine/mod.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { flag, integer, optionalInteger, text } from "../../../lib/api/go-json.ts";
-
-function listOf<T extends z.ZodType>(item: T) {
-  return z
-    .array(item)
-    .nullish()
-    .transform((value) => value ?? []);
-}
+import { invalid } from "../../../lib/base/errors.ts";
+import { listOf } from "./swarm-fields.ts";
 
 export const ulimitList = listOf(
   z

@@ -1,9 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
-import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody, text, textMap } from "../../../lib/api/go-json.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { EngineError, invalid } from "../../../lib/base/errors.ts";
 import {
   type ConfigSpec,
   ConfigSpecSchema,

@@ -2,8 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
-import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody, text, textMap } from "../../../lib/api/go-json.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import {
   type EndpointSpec,
   EndpointSpec_ResolutionMode,

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type Duration, DurationSchema } from "@bufbuild/protobuf/wkt";
 import * as z from "zod";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 
 /** A number that is an int64 in Go. Values beyond JavaScript's precision become the nearest number. */

@@ -1,8 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
-import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody, flag, integer, optionalInteger, text, textMap, texts } from "../../../lib/api/go-json.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { Secret } from "../../../lib/base/secret.ts";
 import {
   type ClusterSpec,

@@ -1,8 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
-import { invalid } from "../../../lib/api/errors.ts";
 import { integer } from "../../../lib/api/go-json.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { EngineError, invalid } from "../../../lib/base/errors.ts";
 import {
   type Mount,
   Mount_BindOptions_Propagation,

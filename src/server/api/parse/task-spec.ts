@@ -1,9 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import * as z from "zod";
-import { invalid } from "../../../lib/api/errors.ts";
 import { anything, text, textMap, texts } from "../../../lib/api/go-json.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { EngineError, invalid } from "../../../lib/base/errors.ts";
 import { type TaskSpec, TaskSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import {
   DiscreteGenericResourceSchema,

@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../lib/base/errors.ts";
+import { isZero } from "../../../lib/base/go-json.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 
 type Raw = Readonly<Record<string, unknown>>;
@@ -12,7 +13,7 @@ const refused: readonly {
   readonly field: string;
   readonly option: string;
   readonly harmless: (value: unknown) => boolean;
-}[] = [{ field: "UsernsMode", option: "--userns", harmless: (value) => isEmpty(value) || value === "host" }];
+}[] = [{ field: "UsernsMode", option: "--userns", harmless: (value) => isZero(value) || value === "host" }];
 
 /** compat: Docker's own warning. */
 export const discardedPorts = "Published ports are discarded when using host network mode";
@@ -20,10 +21,10 @@ export const discardedPorts = "Published ports are discarded when using host net
 /** @throws {EngineError} for the first unsupported setting. */
 export function refuseUnsupported(raw: Raw): void {
   const isolation = raw["Isolation"];
-  if (!isEmpty(isolation) && isolation !== "default") {
+  if (!isZero(isolation) && isolation !== "default") {
     throw new EngineError("invalid", `invalid isolation (${String(isolation)}): linux only supports 'default'`);
   }
-  if (!isEmpty(raw["StorageOpt"])) {
+  if (!isZero(raw["StorageOpt"])) {
     // compat: Docker gives this response with the same kind of storage.
     throw new EngineError("invalid", "--storage-opt is not supported: containers' file systems have no size limit");
   }
@@ -38,7 +39,7 @@ export function warnings(
   facts: { readonly isHostNetwork: boolean; readonly hasPorts: boolean },
 ): readonly string[] {
   const out: string[] = [];
-  if (!isEmpty(raw["KernelMemory"])) {
+  if (!isZero(raw["KernelMemory"])) {
     out.push("Specifying a kernel memory limit is deprecated and will be removed in a future release.");
   }
   const mounts = (raw["Mounts"] ?? []) as readonly {
@@ -46,9 +47,9 @@ export function warnings(
     VolumeOptions?: { DriverConfig?: { Name?: string } };
   }[];
   const hasNoDriver = mounts.some(
-    ({ Type: type, VolumeOptions: options }) => type === "volume" && isEmpty(options?.DriverConfig?.Name),
+    ({ Type: type, VolumeOptions: options }) => type === "volume" && isZero(options?.DriverConfig?.Name),
   );
-  if (!isEmpty(raw["VolumeDriver"]) && hasNoDriver) {
+  if (!isZero(raw["VolumeDriver"]) && hasNoDriver) {
     out.push(
       "WARNING: the container-wide volume-driver configuration is ignored for volumes specified via 'mount'. Use '--mount type=volume,volume-driver=...' instead",
     );
@@ -56,10 +57,4 @@ export function warnings(
   if (mounts.some(({ Type: type }) => type === "image")) out.push("Image mount is an experimental feature");
   if (facts.isHostNetwork && facts.hasPorts) out.push(discardedPorts);
   return out;
-}
-
-function isEmpty(value: unknown): boolean {
-  if (value === undefined || value === null || value === "" || value === 0 || value === false) return true;
-  if (Array.isArray(value)) return value.length === 0;
-  return typeof value === "object" && Object.keys(value).length === 0;
 }

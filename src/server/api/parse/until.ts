@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { invalid } from "../../../lib/api/errors.ts";
 import { type ApiVersion, hasDockersRules } from "../../../lib/api/version.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { parseGoDuration } from "../../../lib/base/go-values.ts";
 import type { Filters } from "../filters.ts";
 

@@ -11,8 +11,8 @@ import {
   withDefaultUlimits,
 } from "../../../core/engine/mod.ts";
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { withFieldNames } from "../../../lib/api/go-json.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { parseJson } from "../../../lib/base/json.ts";
 import { StatusResponseSchema } from "../../../lib/wire/gen/buildkit_control_pb.ts";
 import { cacheId, cacheType, pruneCache } from "../build-cache.ts";

@@ -2,7 +2,7 @@
 import { pipeline } from "node:stream/promises";
 import type { FileChange, PathStat } from "../../../core/engine/mod.ts";
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import type { ApiModules, Route } from "../modules.ts";
 
 export const containerArchiveRoutes: readonly Route[] = [

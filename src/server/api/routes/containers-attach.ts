@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import type { Call } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import type { Hijacked } from "../../../lib/wire/http/mod.ts";
 import type { ApiModules, Route } from "../modules.ts";
 import { parseDetachKeys } from "../parse/detach-keys.ts";

@@ -2,9 +2,8 @@
 
 import { type ContainerRecord, parseSignal } from "../../../core/engine/mod.ts";
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import type { Query } from "../../../lib/api/query.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { EngineError, invalid } from "../../../lib/base/errors.ts";
 import { Filters } from "../filters.ts";
 import type { ApiModules, Route } from "../modules.ts";
 import { pruneBoundary } from "../parse/until.ts";

@@ -2,8 +2,7 @@
 
 import { type ContainerRecord, healthName, type ImageToRun, type MountPoint } from "../../../core/engine/mod.ts";
 import { type Call, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { EngineError, invalid } from "../../../lib/base/errors.ts";
 import { Filters } from "../filters.ts";
 import { ShapedList } from "../json-response.ts";
 import type { ApiModules, Route } from "../modules.ts";

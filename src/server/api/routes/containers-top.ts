@@ -1,8 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { type Call, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
-import { EngineError, messageOf } from "../../../lib/base/errors.ts";
+import { EngineError, invalid, messageOf } from "../../../lib/base/errors.ts";
 import { environmentFor } from "../../../lib/base/program-environment.ts";
 import type { ApiModules, Route } from "../modules.ts";
 

@@ -1,6 +1,5 @@
 import type { Call, Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
-import { messageOf } from "../../../lib/base/errors.ts";
+import { invalid, messageOf } from "../../../lib/base/errors.ts";
 import type { ApiModules, Route } from "../modules.ts";
 
 export const containerWaitRoutes: readonly Route[] = [{ method: "POST", path: "/containers/{id}/wait", handle: wait }];

@@ -3,10 +3,9 @@
 import * as z from "zod";
 import type { Attached, ExecSpec } from "../../../core/engine/mod.ts";
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody, flag, text, textOrTexts, texts } from "../../../lib/api/go-json.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
-import { EngineError, messageOf } from "../../../lib/base/errors.ts";
+import { EngineError, invalid, messageOf } from "../../../lib/base/errors.ts";
 import { encodeFrame, type Hijacked } from "../../../lib/wire/http/mod.ts";
 import type { ApiModules, Route } from "../modules.ts";
 import { defaultDetachKeys, parseDetachKeys } from "../parse/detach-keys.ts";

@@ -1,10 +1,10 @@
 import { BuildError, hostPlatform, type Progress, parsePlatform, parseRegistryAuth } from "../../../core/engine/mod.ts";
 import { drained } from "../../../lib/api/backpressure.ts";
 import type { Call, Reply } from "../../../lib/api/call.ts";
-import { errorResponse, invalid } from "../../../lib/api/errors.ts";
+import { errorResponse } from "../../../lib/api/errors.ts";
 import { hasDockersRules } from "../../../lib/api/version.ts";
 import { AsyncQueue } from "../../../lib/base/async.ts";
-import { messageOf } from "../../../lib/base/errors.ts";
+import { invalid, messageOf } from "../../../lib/base/errors.ts";
 import type { ApiModules, Route } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 

@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { parseRegistryAuth } from "../../../core/engine/mod.ts";
 import type { Call, Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import type { ApiModules, Route } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 import { withTransferProgress } from "./images-create.ts";

@@ -2,9 +2,8 @@
 
 import { createdMs, type ImageSummary, usesImage } from "../../../core/engine/mod.ts";
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { type ApiVersion, hasDockersRules } from "../../../lib/api/version.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { EngineError, invalid } from "../../../lib/base/errors.ts";
 import { isKnownToComposeById } from "../compose-labels.ts";
 import { Filters } from "../filters.ts";
 import type { ApiModules, Route } from "../modules.ts";

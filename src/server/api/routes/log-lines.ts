@@ -2,7 +2,7 @@
 import { detailsText, type LogLine, type LogOptions } from "../../../core/engine/mod.ts";
 import { deliver } from "../../../lib/api/backpressure.ts";
 import type { Call, Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { encodeFrame } from "../../../lib/wire/http/mod.ts";
 
 /** The parameters that requests for the lines of containers, services and tasks have in common. */

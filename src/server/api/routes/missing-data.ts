@@ -2,12 +2,13 @@
 // it lacks a volume counts, so a node that is away stops no deployment.
 import { EngineError } from "../../../lib/base/errors.ts";
 import { shell, visible } from "../../../lib/base/foreign-text.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { deployLockName } from "../../../lib/release-records/mod.ts";
 import { BackupCalls } from "../../../lib/wire/gen/node_backups_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import type { Mount } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { containerOf, localMountsOf, plannedVolumesOf, stackLabel } from "../../../swarm/shared/mod.ts";
+import { containerOf, localMountsOf, plannedVolumesOf } from "../../../swarm/shared/mod.ts";
 import type { ApiModules } from "../modules.ts";
 
 interface SpecChange {

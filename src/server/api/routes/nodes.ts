@@ -1,6 +1,6 @@
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { Filters } from "../filters.ts";
 import { ShapedList } from "../json-response.ts";
 import type { ApiModules, Route } from "../modules.ts";

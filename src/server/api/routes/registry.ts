@@ -1,7 +1,7 @@
 import { authBody, parseRegistryAuth } from "../../../core/engine/mod.ts";
 import { type Call, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { decodeBody } from "../../../lib/api/go-json.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { Filters } from "../filters.ts";
 import type { ApiModules, Route } from "../modules.ts";
 

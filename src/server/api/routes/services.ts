@@ -3,9 +3,8 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
-import { ifNotFound } from "../../../lib/base/errors.ts";
+import { ifNotFound, invalid } from "../../../lib/base/errors.ts";
 import { labelWarnings } from "../../../lib/base/labels/mistakes.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";

@@ -1,10 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { type Call, empty, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { checkListSizes } from "../../../lib/api/list-sizes.ts";
 import type { Query } from "../../../lib/api/query.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { EngineError, invalid } from "../../../lib/base/errors.ts";
 import { parseGoBool } from "../../../lib/base/go-values.ts";
 import { checkLabelNames } from "../../../lib/base/labels/unknown-names.ts";
 import type { ApiModules, Route } from "../modules.ts";

@@ -1,7 +1,7 @@
 import type { ContainerRecord } from "../../../core/engine/mod.ts";
 import { volumePath } from "../../../core/engine/mod.ts";
 import { type Call, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { cacheDescription, cacheId, cacheType } from "../build-cache.ts";
 import type { ApiModules, Route } from "../modules.ts";
 import { containerSummary } from "../shapes/container.ts";

@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { type Call, json, type Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import type { Node, Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { differsFromService } from "../../../swarm/manager/mod.ts";

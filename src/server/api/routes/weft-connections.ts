@@ -1,6 +1,6 @@
 import type { ServerHttp2Stream } from "node:http2";
 import type { Accept, Call } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { http2ServerFor } from "../../../lib/base/http2-guards.ts";
 import { multiplexHeaders, multiplexOptions, multiplexWindowBytes } from "../contract/mod.ts";
 import type { ApiModules, Route } from "../modules.ts";

@@ -1,8 +1,7 @@
 import { create } from "@bufbuild/protobuf";
-import * as z from "zod";
 import { drained } from "../../../lib/api/backpressure.ts";
+import { parseBody } from "../../../lib/api/bodies.ts";
 import type { Call, Reply } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { NodeSpec_Availability, NodeSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { drainBody } from "../contract/bodies.ts";
 import type { ApiModules, Route } from "../modules.ts";
@@ -12,10 +11,9 @@ import { jsonLine, streamRoute } from "./contract-route.ts";
 export const weftDrainRoutes: readonly Route[] = [streamRoute("POST /weft/drain", { handle: drain })];
 
 async function drain(call: Call, { swarm }: ApiModules): Promise<Reply> {
-  const parsed = drainBody.safeParse(await call.json());
-  if (!parsed.success) throw invalid(`invalid request for a drain: ${z.prettifyError(parsed.error)}`);
+  const { node } = await parseBody(call, drainBody, "a drain");
   const control = swarm.control();
-  const { id, meta, spec = create(NodeSpecSchema) } = await swarm.findNode(parsed.data.node);
+  const { id, meta, spec = create(NodeSpecSchema) } = await swarm.findNode(node);
   await swarm.updateNode(id, meta?.version?.index ?? 0n, { ...spec, availability: NodeSpec_Availability.DRAIN });
   return {
     kind: "stream",

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { invalid } from "../../../lib/api/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import { readmitBody } from "../contract/bodies.ts";
 import type { Route } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";

@@ -1,5 +1,7 @@
 import type { Call } from "../../../lib/api/call.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { isIdOf } from "../../../lib/base/ids.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { slotConditionOf } from "../../../lib/problems/mod.ts";
 import { type MeasureTasksResponse, TaskCalls } from "../../../lib/wire/gen/node_tasks_pb.ts";
 import type { Node, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
@@ -11,7 +13,6 @@ import {
   nameOfNode,
   type Reply,
   slotName,
-  stackLabel,
   taskName,
   workloadFactsOf,
 } from "../../../swarm/shared/mod.ts";
@@ -104,11 +105,6 @@ async function selectTasks({ swarm }: ApiModules, name: string): Promise<readonl
   });
   const hint = inStacks.length === 0 ? "" : `; did you mean ${inStacks.join(" or ")}?`;
   throw new EngineError("not-found", `no stack, service or task ${name} in this swarm${hint}`);
-}
-
-/** Twelve characters are what the docker command shows. */
-function isIdOf(id: string, term: string): boolean {
-  return term.length >= 12 && id.startsWith(term);
 }
 
 function serviceOf({ serviceAnnotations }: Task): string {

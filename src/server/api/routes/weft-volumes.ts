@@ -1,6 +1,6 @@
-import * as z from "zod";
+import type * as z from "zod";
+import { parseBody } from "../../../lib/api/bodies.ts";
 import type { Call } from "../../../lib/api/call.ts";
-import { invalid } from "../../../lib/api/errors.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { VolumeCalls } from "../../../lib/wire/gen/node_volumes_pb.ts";
 import { missingDataKind, type Swarm, type VolumeStatus } from "../../../swarm/shared/mod.ts";
@@ -21,7 +21,7 @@ export const weftVolumeRoutes: readonly Route[] = [
   jsonRoute("POST /weft/volumes/use", rebinding(useVolumeBody)),
   jsonRoute("POST /weft/volumes/start-empty", rebinding(volumeBody)),
   jsonRoute("POST /weft/volumes/accept", async (call, { swarm }) => {
-    const { service } = await bodyOf(call, acceptDataBody);
+    const { service } = await parseBody(call, acceptDataBody, "a volume");
     await swarm.checkRecords(call.gone);
     const control = swarm.control();
     const name = (await control.findService(service)).spec?.annotations?.name;
@@ -31,7 +31,7 @@ export const weftVolumeRoutes: readonly Route[] = [
   }),
   jsonRoute("POST /weft/volumes/move", async (call, { swarm }) => {
     const control = swarm.control();
-    const { name, service = "", node, detach = false } = await bodyOf(call, moveVolumeBody);
+    const { name, service = "", node, detach = false } = await parseBody(call, moveVolumeBody, "a volume");
     const id = await control.moveVolume({ name, service, nodeId: (await swarm.findNode(node)).id });
     return { move: id === "" ? null : await control.volumeMove(id, { wait: !detach }, call.gone) };
   }),
@@ -40,16 +40,10 @@ export const weftVolumeRoutes: readonly Route[] = [
 function rebinding(body: z.ZodType<z.infer<typeof volumeBody> & { readonly node?: string }>) {
   return async (call: Call, { swarm }: ApiModules) => {
     const control = swarm.control();
-    const { name, service = "", node } = await bodyOf(call, body);
+    const { name, service = "", node } = await parseBody(call, body, "a volume");
     await control.rebindVolume({ name, service, nodeId: node === undefined ? "" : (await swarm.findNode(node)).id });
     return (await control.volumes()).filter((status) => status.name === name);
   };
-}
-
-async function bodyOf<T>(call: Call, body: z.ZodType<T>): Promise<T> {
-  const parsed = body.safeParse(await call.json());
-  if (!parsed.success) throw invalid(`invalid request for a volume: ${z.prettifyError(parsed.error)}`);
-  return parsed.data;
 }
 
 /** Each node measures one volume at a time, because that keeps its disk busy. */

@@ -1,5 +1,6 @@
 import type { HistoryEntry, ImageDetail, ImageSummary } from "../../../core/engine/mod.ts";
 import type { ApiVersion } from "../../../lib/api/version.ts";
+import { mapOrNull } from "../../../lib/base/go-json.ts";
 import { zeroTime } from "../../../lib/base/go-time.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { unixSeconds } from "./time.ts";
@@ -20,7 +21,7 @@ export function imageSummary(
     Containers: usage.containers,
     Created: unixSeconds(image.createdAt),
     Id: image.id,
-    Labels: orNull(image.labels),
+    Labels: mapOrNull(image.labels),
     ParentId: "",
     ...names(image, version),
     SharedSize: usage.sharedBytes,
@@ -142,7 +143,7 @@ function configOf(image: ImageDetail, version: ApiVersion) {
       Entrypoint: config.entrypoint ?? null,
       Env: config.env.length === 0 ? null : config.env,
       ...(config.exposedPorts.length === 0 ? {} : { ExposedPorts: set(config.exposedPorts) }),
-      Labels: orNull(config.labels),
+      Labels: mapOrNull(config.labels),
       OnBuild: hasValue(fields["OnBuild"]) ? fields["OnBuild"] : null,
       User: config.user,
       Volumes: config.volumes.length === 0 ? null : set(config.volumes),
@@ -160,8 +161,4 @@ function withoutEmpty(fields: Readonly<Record<string, unknown>>): Readonly<Recor
 function hasValue(value: unknown): boolean {
   if (value === undefined || value === null || value === false) return false;
   return !Array.isArray(value) || value.length > 0;
-}
-
-function orNull(labels: Readonly<Record<string, string>>): Readonly<Record<string, string>> | null {
-  return Object.keys(labels).length === 0 ? null : labels;
 }

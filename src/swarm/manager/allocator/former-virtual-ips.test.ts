@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { stackLabel } from "../../shared/service-labels.ts";
 import { addressClaim, virtualIpsOf } from "../../shared/state/claims.ts";
 import { Swarm } from "../scheduler/testing.ts";
 import { passOnVirtualIps } from "./former-virtual-ips.ts";

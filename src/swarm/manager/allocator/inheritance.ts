@@ -3,9 +3,10 @@
 // Clients such as nginx resolve a name only once. So the address goes to a service to which that name leads them now:
 // one of the same stack, on the same network, that has the removed service's own name. A shared alias is not enough,
 // because the address may have been resolved from the name. Policy is decided by tasks, whichever address has led there.
+
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import { stackLabel } from "../../shared/service-labels.ts";
 import { networkClaim, networksOfService } from "../../shared/state/claims.ts";
 import { fixedVirtualIp } from "../../shared/state/fixed-addresses.ts";
 import type { ClaimsView } from "../../shared/state/objects.ts";

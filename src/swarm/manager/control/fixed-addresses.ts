@@ -2,11 +2,11 @@ import { create } from "@bufbuild/protobuf";
 import { messageOf } from "../../../lib/base/errors.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { prefixOf } from "../../../lib/base/labels/read.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import type { Network } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { EndpointSpec_ResolutionMode, type ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, UpdateConfig_UpdateOrder } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { nameOfNode } from "../../shared/node-name.ts";
-import { stackLabel } from "../../shared/service-labels.ts";
 import { addressClaim, reservedClaim } from "../../shared/state/claims.ts";
 import {
   type FixedAddresses,

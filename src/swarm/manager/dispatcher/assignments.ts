@@ -1,10 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import {
-  type Assignment,
-  type AssignmentChange,
-  AssignmentChange_AssignmentAction,
-  AssignmentChangeSchema,
-} from "../../../lib/wire/gen/swarm_dispatcher_pb.ts";
+import { type AssignmentChange, AssignmentChange_AssignmentAction } from "../../../lib/wire/gen/swarm_dispatcher_pb.ts";
 import { ConfigSchema, SecretSchema, type Task, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { ResourceType, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { NodeFeed } from "../../shared/feature.ts";
@@ -14,6 +9,7 @@ import type { ClaimsView, View } from "../../shared/state/objects.ts";
 import { isSameMessage } from "../../shared/state/same-message.ts";
 import { isLive, stateOf } from "../../shared/state/tasks.ts";
 import { withRegistryAuth } from "./registry-auth.ts";
+import { change } from "./shared-assignments.ts";
 
 const { UPDATE, REMOVE } = AssignmentChange_AssignmentAction;
 /** The same size as other engines use. */
@@ -176,8 +172,4 @@ function withoutStatus(task: Task): Task {
 
 function taskChange(action: AssignmentChange_AssignmentAction, value: Task): AssignmentChange {
   return change(action, { case: "task", value });
-}
-
-function change(action: AssignmentChange_AssignmentAction, item: Assignment["item"]): AssignmentChange {
-  return create(AssignmentChangeSchema, { action, assignment: { item } });
 }

@@ -95,6 +95,6 @@ function isAttachable(network: Network): boolean {
   return network.spec?.attachable === true && isOverlay(network);
 }
 
-function change(action: AssignmentChange_AssignmentAction, item: Assignment["item"]): AssignmentChange {
+export function change(action: AssignmentChange_AssignmentAction, item: Assignment["item"]): AssignmentChange {
   return create(AssignmentChangeSchema, { action, assignment: { item } });
 }

@@ -1,9 +1,9 @@
 import { readLabel } from "../../../lib/base/labels/read.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { taskErrorPrefixes, taskErrorReason } from "../../../lib/problems/mod.ts";
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { stackLabel } from "../../shared/service-labels.ts";
 import type { View } from "../../shared/state/objects.ts";
 import { stateOf } from "../../shared/state/tasks.ts";
 import type { ServiceView } from "./model.ts";

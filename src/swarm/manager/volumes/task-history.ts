@@ -27,9 +27,7 @@ export function followTasks(draft: Draft, serviceId: string): boolean {
   const volumes = new Map<string, { readonly use: VolumeUse; readonly tasks: Task[] }>();
   for (const task of assigned) {
     for (const use of allVolumeUsesOf(draft, task)) {
-      const known = volumes.get(use.name) ?? { use, tasks: [] };
-      known.tasks.push(task);
-      volumes.set(use.name, known);
+      volumes.getOrInsert(use.name, { use, tasks: [] }).tasks.push(task);
     }
   }
   for (const { use, tasks } of volumes.values()) {

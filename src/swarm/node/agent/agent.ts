@@ -1,7 +1,7 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
-import { withSignal } from "../../../lib/base/async.ts";
+import { aborted, withSignal } from "../../../lib/base/async.ts";
 import type { Clock, Instant } from "../../../lib/base/clock.ts";
 import { Condition } from "../../../lib/base/condition.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
@@ -489,9 +489,7 @@ class SessionLoops {
       await this.#options.logs.serve(client, signal);
     } catch (error) {
       if (!(error instanceof ConnectError && error.code === Code.Unimplemented)) throw error;
-      await new Promise<void>((resolve) => {
-        signal.addEventListener("abort", () => resolve(), { once: true });
-      });
+      await aborted(signal);
     }
   }
 }

@@ -2,7 +2,7 @@
 import { create, equals } from "@bufbuild/protobuf";
 import type { MountSpec } from "../../../core/engine/mod.ts";
 import { contentLabel, contentUserLabel } from "../../../lib/base/content-manifest.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import {
   type Mount,
   Mount_BindOptions_Propagation,
@@ -145,8 +145,4 @@ function expanded(
   expand: (text: string) => string,
 ): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(texts).map(([name, value]) => [name, expand(value)]));
-}
-
-function invalid(text: string): EngineError {
-  return new EngineError("invalid", text);
 }

@@ -1,6 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { createPublicKey, type X509Certificate } from "node:crypto";
-import { EngineError } from "../../../lib/base/errors.ts";
+import { invalid } from "../../../lib/base/errors.ts";
 import type { Secret } from "../../../lib/base/secret.ts";
 import { isIssuedBy, parseBundle } from "./chain.ts";
 import { parsePrivateKey, signingAlgorithmOf, x509 } from "./x509.ts";
@@ -69,8 +69,4 @@ function parseRoots(rootPem: Uint8Array): readonly X509Certificate[] {
   } catch {
     throw invalid("no valid root CA certificates found");
   }
-}
-
-function invalid(text: string): EngineError {
-  return new EngineError("invalid", text);
 }

@@ -44,12 +44,11 @@ export function allocatedAddresses({
 }): ReadonlyMap<string, ReadonlySet<IpAddress>> {
   const given = new Map<string, Set<IpAddress>>();
   const add = (network: string | undefined, addresses: readonly string[]) => {
-    const known = given.get(network ?? "") ?? new Set<IpAddress>();
+    const known = given.getOrInsert(network ?? "", new Set<IpAddress>());
     for (const text of addresses) {
       const cidr = tryParseCidr(text);
       if (cidr !== undefined) known.add(cidr.address);
     }
-    given.set(network ?? "", known);
   };
   const living = tasks.filter(({ status }) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING);
   for (const { networks } of living) for (const { network, addresses } of networks) add(network?.id, addresses);

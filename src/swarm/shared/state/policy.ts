@@ -16,6 +16,7 @@ import {
 import type { Network, Node, Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import type { PortConfig } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { networksOfService } from "./claims.ts";
 import type { View } from "./objects.ts";
 import { effectiveNameOf } from "./one-off.ts";
 import { isHostPort, servicePort } from "./ports.ts";
@@ -26,17 +27,12 @@ export function policyProblemOf({ description }: Node): string | undefined {
   return problem === "" ? undefined : problem;
 }
 
-function attachmentsOf(spec: ServiceSpec | undefined) {
-  const configs = spec?.task?.networks ?? [];
-  return configs.length > 0 ? configs : (spec?.networks ?? []);
-}
-
 function networkIdsOf(spec: ServiceSpec | undefined): readonly string[] {
-  return attachmentsOf(spec).map(({ target }) => target);
+  return networksOfService({ spec }).map(({ target }) => target);
 }
 
 export function aliasesOf({ spec }: Service): readonly string[] {
-  return attachmentsOf(spec).flatMap(({ aliases }) => aliases);
+  return networksOfService({ spec }).flatMap(({ aliases }) => aliases);
 }
 
 export function servicesOn(view: Pick<View, "list">, networkId: string): readonly Service[] {

@@ -13,11 +13,11 @@ import { withSettings } from "../../../core/network/model/service-settings.ts";
 import { SettingsTable } from "../../../core/network/services/settings-table.ts";
 import { parseCidr } from "../../../lib/base/ip.ts";
 import type { Labels } from "../../../lib/base/labels/model.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { labelTable } from "../../../lib/base/labels/table.ts";
 import { silentLog } from "../../../lib/base/log.ts";
 import { aesSeal, MemoryStore } from "../../../lib/store/mod.ts";
 import { ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import { stackLabel } from "../service-labels.ts";
 import { decodeServiceSettings, encodeServiceSettings } from "./service-settings.ts";
 
 const ofStack: Labels = { [stackLabel]: "shop" };

@@ -1,5 +1,6 @@
+import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { hasOutsideCause, taskErrorKind, taskMessageReason } from "../../../lib/problems/mod.ts";
-import type { Network, Node, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import type { Network, Node, Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState, TaskStateSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 
 /** The task's observed state. States only go up (reference: swarm-control-plane 12.1). */
@@ -35,6 +36,17 @@ export function isLive(task: Task): boolean {
   return stateOf(task) <= TaskState.RUNNING;
 }
 
+/** Whether the task runs, and is not meant to stop. */
+export function isUp(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && task.desiredState <= TaskState.COMPLETE;
+}
+
+/** When the task got its state; 0 if that is unknown. */
+export function changedMs({ status }: Task): number {
+  const time = status?.appliedAt ?? status?.timestamp;
+  return time === undefined ? 0 : timestampMs(time);
+}
+
 /** Whether the task should end, but its node cannot report that. */
 export function isGivenUp(view: { get(kind: "node", id: string): Node | undefined }, task: Task): boolean {
   if (task.nodeId === "" || task.desiredState <= TaskState.COMPLETE) return false;
@@ -49,6 +61,10 @@ export function isGivenUp(view: { get(kind: "node", id: string): Node | undefine
 export function taskName(task: Task): string {
   const given = task.annotations?.name ?? "";
   return given === "" ? `${task.serviceAnnotations?.name ?? ""}.${slotName(task)}.${task.id}` : given;
+}
+
+export function nameOfService(service: Pick<Service, "spec"> | undefined): string {
+  return service?.spec?.annotations?.name ?? "";
 }
 
 /** The task's slot number. Tasks of global services have none, so their node identifies them. */

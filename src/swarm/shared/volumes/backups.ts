@@ -17,6 +17,7 @@ import { stackOf } from "../service-labels.ts";
 import type { View } from "../state/objects.ts";
 import { isOneOff } from "../state/one-off.ts";
 import { releasesByStack } from "../state/releases.ts";
+import { nameOfService } from "../state/tasks.ts";
 import { backupLabelsOf, excludesVolume, writtenVolumesOf } from "./backup-labels.ts";
 import { claimOn, dataProblemOf, hasIdentityOf } from "./claims.ts";
 import { bindingsAt, copyOn, describeLocation, hostnameIn, keepsVolume, volumeRecordOf } from "./locations.ts";
@@ -96,7 +97,7 @@ export function backupVolumesOf(view: View): readonly BackupVolume[] {
   const settings = backupSettingsOf(view);
   if (settings === undefined) return [];
   const all = view.list("service").filter(({ spec }) => !isOneOff(spec?.annotations));
-  const byName = new Map(all.map((service) => [nameOf(service), service]));
+  const byName = new Map(all.map((service) => [nameOfService(service), service]));
   const releases = releasesByStack(view.list("config"));
   return view.list("volume").flatMap((volume) => {
     const record = volumeRecordOf(view, volume.id);
@@ -147,8 +148,8 @@ function backupVolumeOf(view: View, { settings, releases, volume, nodeId, servic
     nodeId,
     node: hostnameIn(view, record, nodeId),
     identity: identity && { id: identity.id, generation: identity.generation },
-    services: services.map(nameOf),
-    writers: writers.map(nameOf),
+    services: services.map(nameOfService),
+    writers: writers.map(nameOfService),
     stack,
     release: release?.number,
     order: saveOrderOf(writers),
@@ -216,8 +217,4 @@ function recordsRevisionOf(view: View, volumes: readonly BackupVolume[]): string
     .update(parts.sort((a, b) => (a < b ? -1 : 1)).join("\n"))
     .digest("hex")
     .slice(0, 16);
-}
-
-function nameOf({ spec }: Service): string {
-  return spec?.annotations?.name ?? "";
 }

@@ -1,7 +1,7 @@
 // `weft.volumes.group`: the services of a stack that have the same value keep their volumes on one node.
 import { readLabel } from "../../../lib/base/labels/read.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import { stackLabel } from "../service-labels.ts";
 import type { View } from "../state/objects.ts";
 import { effectiveNameOf } from "../state/one-off.ts";
 import { bindingOf, volumeRecordOf } from "./locations.ts";

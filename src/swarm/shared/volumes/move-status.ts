@@ -49,11 +49,10 @@ export function leftoverCopiesOf(view: View): ReadonlyMap<string, readonly Lefto
     const { original, ...kind } = parsed;
     // Its node is about to give it the volume's name.
     if (volumeRecordOf(view, original).bindings.some(({ claim }) => claim?.setAsideAs === name)) continue;
-    const copies = found.get(original) ?? [];
+    const copies = found.getOrInsert(original, []);
     for (const { nodeId, setAsideFrom } of spec.copies) {
       if (setAsideFrom === "") copies.push({ name, node: nodeNameOf(view, nodeId), nodeId, ...kind });
     }
-    found.set(original, copies);
   }
   return found;
 }

@@ -3,7 +3,7 @@ import { pipeline } from "node:stream/promises";
 import * as z from "zod";
 import type { Call, Reply, RouteFor } from "../../../../lib/api/call.ts";
 import { contractRoutes } from "../../../../lib/api/contract-routes.ts";
-import { invalid } from "../../../../lib/api/errors.ts";
+import { invalid } from "../../../../lib/base/errors.ts";
 import { Secret } from "../../../../lib/base/secret.ts";
 import type { RouteModules } from "../../../../swarm/feature/mod.ts";
 import type { Backups } from "../backups.ts";

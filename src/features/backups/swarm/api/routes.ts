@@ -1,8 +1,7 @@
-import * as z from "zod";
 import { drained } from "../../../../lib/api/backpressure.ts";
-import type { Call, Reply, RouteFor } from "../../../../lib/api/call.ts";
+import { parseBody } from "../../../../lib/api/bodies.ts";
+import type { Reply, RouteFor } from "../../../../lib/api/call.ts";
 import { contractRoutes, type ResponseIn } from "../../../../lib/api/contract-routes.ts";
-import { invalid } from "../../../../lib/api/errors.ts";
 import { AsyncQueue } from "../../../../lib/base/async.ts";
 import { EngineError } from "../../../../lib/base/errors.ts";
 import type { RouteModules } from "../../../../swarm/feature/mod.ts";
@@ -33,11 +32,11 @@ export const swarmBackupRoutes: readonly RouteFor<Modules>[] = [
     return await statusOf(modules, call.gone);
   }),
   jsonRoute("POST /weft/backups/probe", async (call, { swarmBackups }) => {
-    const { repository } = await bodyOf(call, backupsProbeBody);
+    const { repository } = await parseBody(call, backupsProbeBody, "backups");
     return { content: await swarmBackups.probe(new Repository(repository), call.gone) };
   }),
   jsonRoute("POST /weft/backups/enable", async (call, modules) => {
-    const { repository, ...settings } = await bodyOf(call, backupsEnableBody);
+    const { repository, ...settings } = await parseBody(call, backupsEnableBody, "backups");
     await modules.swarm.checkRecords(call.gone);
     await modules.swarmBackups.enable({ ...settings, repository: repository && new Repository(repository) }, call.gone);
     return await statusOf(modules, call.gone);
@@ -58,7 +57,7 @@ export const swarmBackupRoutes: readonly RouteFor<Modules>[] = [
   }),
   streamRoute("POST /weft/backups/run", {
     async handle(call, { swarmBackups }) {
-      const { names } = await bodyOf(call, backupsRunBody);
+      const { names } = await parseBody(call, backupsRunBody, "backups");
       return await progressOf((report) => swarmBackups.run({ names, report }, call.gone));
     },
   }),
@@ -67,14 +66,14 @@ export const swarmBackupRoutes: readonly RouteFor<Modules>[] = [
   }),
   streamRoute("POST /weft/backups/verify", {
     async handle(call, { swarm, swarmBackups }) {
-      const { names, node } = await bodyOf(call, backupsVerifyBody);
+      const { names, node } = await parseBody(call, backupsVerifyBody, "backups");
       const nodeId = node && (await swarm.findNode(node)).id;
       return await progressOf((report) => swarmBackups.verify({ names, nodeId, report }, call.gone));
     },
   }),
   streamRoute("POST /weft/backups/recover", {
     async handle(call, { backups, swarmBackups }) {
-      const { repository, at, ...options } = await bodyOf(call, backupsRecoverBody);
+      const { repository, at, ...options } = await parseBody(call, backupsRecoverBody, "backups");
       const request = { ...options, repository: new Repository(repository), atMs: timeOf(at) };
       return await progressOf(async (report) => {
         const result = await swarmBackups.recover({ ...request, report }, call.gone);
@@ -85,13 +84,13 @@ export const swarmBackupRoutes: readonly RouteFor<Modules>[] = [
     },
   }),
   jsonRoute("POST /weft/volumes/switch-back", async (call, { swarm, swarmBackups }) => {
-    const request = await bodyOf(call, switchBackBody, "a volume");
+    const request = await parseBody(call, switchBackBody, "a volume");
     await swarm.checkRecords(call.gone);
     return await swarmBackups.switchBack(request, call.gone);
   }),
   streamRoute("POST /weft/volumes/restore", {
     async handle(call, { swarm, swarmBackups }) {
-      const { node, at, ...options } = await bodyOf(call, restoreVolumesBody);
+      const { node, at, ...options } = await parseBody(call, restoreVolumesBody, "backups");
       await swarm.checkRecords(call.gone);
       const request = { ...options, nodeId: node && (await swarm.findNode(node)).id, atMs: timeOf(at) };
       return await progressOf((report) => swarmBackups.restoreVolumes({ ...request, report }, call.gone));
@@ -149,12 +148,6 @@ async function progressOf(work: (report: Report) => Promise<unknown>): Promise<R
       await last;
     },
   };
-}
-
-async function bodyOf<T>(call: Call, body: z.ZodType<T>, subject = "backups"): Promise<T> {
-  const parsed = body.safeParse(await call.json());
-  if (!parsed.success) throw invalid(`invalid request for ${subject}: ${z.prettifyError(parsed.error)}`);
-  return parsed.data;
 }
 
 function timeOf(text: string | undefined): number | undefined {

@@ -3,7 +3,7 @@ import { drained } from "../../../../lib/api/backpressure.ts";
 import type { RouteFor } from "../../../../lib/api/call.ts";
 import { type Call, json, type Reply } from "../../../../lib/api/call.ts";
 import { contractRoutes } from "../../../../lib/api/contract-routes.ts";
-import { invalid } from "../../../../lib/api/errors.ts";
+import { invalid } from "../../../../lib/base/errors.ts";
 import type { RouteModules } from "../../../../swarm/feature/mod.ts";
 import { flowJson } from "../flow-json.ts";
 import { type FlowsReport, maxNameLength } from "../mod.ts";

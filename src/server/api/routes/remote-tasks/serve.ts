@@ -5,10 +5,9 @@ import { Duplex, PassThrough, Readable } from "node:stream";
 import type { ContainerRecord } from "../../../../core/engine/mod.ts";
 import type { Call, Reply } from "../../../../lib/api/call.ts";
 import { jsonBytes } from "../../../../lib/api/call.ts";
-import { invalid } from "../../../../lib/api/errors.ts";
 import { Query } from "../../../../lib/api/query.ts";
 import { splitVersion } from "../../../../lib/api/version.ts";
-import { EngineError, invariant } from "../../../../lib/base/errors.ts";
+import { EngineError, invalid, invariant } from "../../../../lib/base/errors.ts";
 import { countSpentBytes } from "../../../../lib/base/spent-buffers.ts";
 import type {
   ForwardedRequest,

@@ -1,5 +1,6 @@
-import type { Labels } from "../../../lib/base/labels/model.ts";
+import type { Labels } from "./model.ts";
 
+/** The label that `docker stack deploy` puts on everything that it creates. */
 export const stackLabel = "com.docker.stack.namespace";
 export const composeLabels = { project: "com.docker.compose.project", service: "com.docker.compose.service" } as const;
 
