@@ -4,7 +4,7 @@ import { type Log, silentLog } from "../../lib/base/log.ts";
 import { systemRandom } from "../../lib/base/random.ts";
 import { MemoryStore, type Seal } from "../../lib/store/mod.ts";
 import type { LinkInfo } from "../kernel/mod.ts";
-import type { NetworkSpec, NodeNetworks, SwarmNetwork } from "../network/mod.ts";
+import { type NetworkSpec, type NodeNetworks, plainNetworkSpec, type SwarmNetwork } from "../network/mod.ts";
 import { Addresses } from "./addresses.ts";
 import { Audit } from "./audit.ts";
 import { Directory } from "./directory.ts";
@@ -94,22 +94,7 @@ export function openAudit(kv: Kv, { lost = [] as readonly string[], forgetAfterM
 }
 
 export function overlaySpec(name: string, more: Partial<NetworkSpec> = {}): NetworkSpec {
-  return {
-    name,
-    driver: "overlay",
-    scope: undefined,
-    ipam: { driver: "default", options: {}, pools: [] },
-    enableIpv4: true,
-    enableIpv6: false,
-    internal: false,
-    attachable: false,
-    ingress: false,
-    configOnly: false,
-    configFrom: undefined,
-    options: {},
-    labels: {},
-    ...more,
-  };
+  return { ...plainNetworkSpec(name, "overlay"), ...more };
 }
 
 export function attachRequest(target: string, name: string, address?: string) {

@@ -59,7 +59,14 @@ export { usualBalancing } from "./model/balancing.ts";
 export { defaultNetworksConfig, type NetworksConfig } from "./model/config.ts";
 export { type DataPath, dataPathLinks } from "./model/data-path-address.ts";
 export type * from "./model/model.ts";
-export { bareSandbox, isShortIdPrefix, meshPortsOf, plainEndpoint, unlessIdPrefixMatch } from "./model/model.ts";
+export {
+  bareSandbox,
+  isShortIdPrefix,
+  meshPortsOf,
+  plainEndpoint,
+  plainNetworkSpec,
+  unlessIdPrefixMatch,
+} from "./model/model.ts";
 export { type Identity, type Owner, type ServiceWorkload, type Workload, workloadSchema } from "./model/owner.ts";
 export { cidrSchema, endpointRequestSchema, networkSchema } from "./model/record-schemas.ts";
 export { connectsHosts, ingressSandboxId } from "./model/scope.ts";

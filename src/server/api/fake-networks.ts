@@ -1,5 +1,13 @@
 import type { ContainerRecord } from "../../core/engine/mod.ts";
-import type { IgnoredSetting, Network, NetworkEvent, NetworkSpec, Networks, Sandbox } from "../../core/network/mod.ts";
+import {
+  type IgnoredSetting,
+  type Network,
+  type NetworkEvent,
+  type NetworkSpec,
+  type Networks,
+  plainNetworkSpec,
+  type Sandbox,
+} from "../../core/network/mod.ts";
 import { EngineError } from "../../lib/base/errors.ts";
 import { parseCidr, parseIp, parseMac } from "../../lib/base/ip.ts";
 import { created } from "./fake-facts.ts";
@@ -13,7 +21,7 @@ export class FakeNetworks implements Networks {
     const make = (name: string, driver: string, digit: string): Network => ({
       id: digit.repeat(64),
       createdAt: created,
-      spec: fakeNetworkSpec(name, driver),
+      spec: plainNetworkSpec(name, driver),
       scope: "local",
       pools:
         driver === "bridge"
@@ -163,22 +171,4 @@ export class FakeNetworks implements Networks {
   events(_listener: (event: NetworkEvent) => void) {
     return { [Symbol.dispose]: () => {} };
   }
-}
-
-function fakeNetworkSpec(name: string, driver: string): NetworkSpec {
-  return {
-    name,
-    driver,
-    scope: undefined,
-    ipam: { driver: "default", options: {}, pools: [] },
-    enableIpv4: true,
-    enableIpv6: false,
-    internal: false,
-    attachable: false,
-    ingress: false,
-    configOnly: false,
-    configFrom: undefined,
-    options: {},
-    labels: {},
-  };
 }

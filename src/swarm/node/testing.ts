@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Gossip, GossipOptions } from "../../core/gossip/mod.ts";
-import type { NetworkSpec, NodeNetworks, SwarmNetwork } from "../../core/network/mod.ts";
+import { type NetworkSpec, type NodeNetworks, plainNetworkSpec, type SwarmNetwork } from "../../core/network/mod.ts";
 import { Hub } from "../../lib/base/async.ts";
 import { systemClock } from "../../lib/base/clock.ts";
 import { newHexId } from "../../lib/base/ids.ts";
@@ -224,19 +224,9 @@ export function joinRequest(ip: string, manager: string, token: Secret<string> |
 }
 
 export const overlay = (name: string, extra: Partial<NetworkSpec> = {}): NetworkSpec => ({
-  name,
-  driver: "overlay",
+  ...plainNetworkSpec(name, "overlay"),
   scope: "swarm",
-  ipam: { driver: "default", options: {}, pools: [] },
-  enableIpv4: true,
-  enableIpv6: false,
-  internal: false,
   attachable: true,
-  ingress: false,
-  configOnly: false,
-  configFrom: undefined,
-  options: {},
-  labels: {},
   ...extra,
 });
 

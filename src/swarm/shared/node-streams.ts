@@ -1,3 +1,4 @@
+import type { LogLine, LogOptions } from "../../core/engine/mod.ts";
 import type { TrafficRow } from "./calls/traffic.ts";
 
 /** The streams that all nodes send to the leader while somebody wants them. */
@@ -15,28 +16,15 @@ export interface LogSelector {
   readonly taskIds: readonly string[];
 }
 
-export interface ServiceLogOptions {
-  readonly stdout: boolean;
-  readonly stderr: boolean;
-  readonly follow: boolean;
-  /** How many of the last lines of each task; undefined for all. */
-  readonly tail: number | undefined;
-  /** The earliest time, as RFC 3339 in UTC with nanoseconds. */
-  readonly since: string | undefined;
+export interface ServiceLogOptions extends Omit<LogOptions, "until"> {
   /** Whether to add the logs that `weft.logs.keep` has kept. The docker command fails on a task that it cannot inspect. */
   readonly removedTasks?: boolean;
 }
 
-export interface ServiceLogLine {
+export interface ServiceLogLine extends LogLine {
   readonly serviceId: string;
   readonly nodeId: string;
   readonly taskId: string;
-  readonly stream: "stdout" | "stderr";
-  /** The time as RFC 3339 with nanoseconds. */
-  readonly time: string;
-  /** The bytes of the line as they were written, including a final newline. */
-  readonly data: Uint8Array;
-  readonly attributes: Readonly<Record<string, string>>;
 }
 
 export interface NodeTraffic {

@@ -2,6 +2,7 @@ import koffi from "koffi";
 import { errno } from "./errno.ts";
 import { socketName } from "./libc.ts";
 import { loadLibrary } from "./library.ts";
+import { allocateMessageHeader, type MessageHeader } from "./message-header.ts";
 
 const SOL_NETLINK = 270;
 const NETLINK_LISTEN_ALL_NSID = 8;
@@ -19,13 +20,8 @@ interface Native {
   getsockopt(fd: number, level: number, name: number, value: Uint8Array, length: Uint8Array): number;
 }
 
-/** Memory with a fixed address, because the header points to it. Only one call at a time may use it. */
-interface Buffers {
+interface Buffers extends MessageHeader {
   readonly native: Native;
-  readonly header: unknown;
-  readonly headerView: DataView;
-  readonly data: Uint8Array;
-  readonly control: DataView;
 }
 
 let buffers: Buffers | undefined;
@@ -83,12 +79,6 @@ export function netlinkPort(fd: number): number {
   return socketName(fd).getUint32(4, true);
 }
 
-/**
- * struct msghdr (64 bit):  0 name   8 u32 its length   16 iov   24 u64 count   32 control   40 u64 its length
- * 48 i32 flags
- *
- * struct iovec:  0 base   8 u64 length
- */
 function open(): Buffers {
   const libc = loadLibrary("libc.so.6");
   const native: Native = {
@@ -97,20 +87,5 @@ function open(): Buffers {
       "int getsockopt(int fd, int level, int name, _Out_ uint8_t *value, _Inout_ uint8_t *length)",
     ) as unknown as Native["getsockopt"],
   };
-  const [data, control, iov, header] = [dataBytes, controlBytes, 16, 56].map((size) => koffi.alloc("uint8_t", size));
-  const iovView = new DataView(koffi.view(iov, 16));
-  iovView.setBigUint64(0, koffi.address(data), true);
-  iovView.setBigUint64(8, BigInt(dataBytes), true);
-  const headerView = new DataView(koffi.view(header, 56));
-  for (let at = 0; at < 56; at += 8) headerView.setBigUint64(at, 0n, true);
-  headerView.setBigUint64(16, koffi.address(iov), true);
-  headerView.setBigUint64(24, 1n, true);
-  headerView.setBigUint64(32, koffi.address(control), true);
-  return {
-    native,
-    header,
-    headerView,
-    data: new Uint8Array(koffi.view(data, dataBytes)),
-    control: new DataView(koffi.view(control, controlBytes)),
-  };
+  return { native, ...allocateMessageHeader(dataBytes, controlBytes) };
 }

@@ -2,6 +2,7 @@ import koffi from "koffi";
 import { errno } from "./errno.ts";
 import { closeFd, systemError } from "./libc.ts";
 import { loadLibrary } from "./library.ts";
+import { allocateMessageHeader, type MessageHeader } from "./message-header.ts";
 import { setBufferSize } from "./socket-buffers.ts";
 
 /** Passes descriptors between processes: over unix sockets (unix(7), SCM_RIGHTS) and by pidfd_getfd(2). */
@@ -29,14 +30,8 @@ interface Native {
   syscall(number: number, a: number, b: number, c: number): number | bigint;
 }
 
-/** Memory with a fixed address, because the header points to it. Only one call at a time may use it. */
-interface Buffers {
+interface Buffers extends MessageHeader {
   readonly native: Native;
-  readonly header: unknown;
-  readonly headerView: DataView;
-  readonly iov: DataView;
-  readonly text: Uint8Array;
-  readonly control: DataView;
 }
 
 let buffers: Buffers | undefined;
@@ -57,7 +52,7 @@ export function sendDescriptors(step: string, socket: number, text: string, desc
   const { native, header, headerView, iov, control } = buffers;
   const bytes = Buffer.from(text);
   if (bytes.length > maxTextBytes || descriptors.length > maxDescriptors) throw new RangeError(`${step}: too long`);
-  buffers.text.set(bytes);
+  buffers.data.set(bytes);
   iov.setBigUint64(8, BigInt(bytes.length), true);
   const length = 16 + descriptors.length * 4;
   headerView.setBigUint64(40, BigInt(length), true);
@@ -77,14 +72,14 @@ export interface Passed {
 /** The next waiting message; undefined if there is none. */
 export function receiveDescriptors(step: string, socket: number): Passed | undefined {
   buffers ??= open();
-  const { native, header, headerView, iov, text, control } = buffers;
+  const { native, header, headerView, iov, data, control } = buffers;
   for (;;) {
     iov.setBigUint64(8, BigInt(maxTextBytes), true);
     headerView.setBigUint64(40, BigInt(controlBytes), true);
     const got = Number(native.recvmsg(socket, header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC));
     if (got > 0) {
       const written = Number(headerView.getBigUint64(40, true));
-      return { text: Buffer.from(text.subarray(0, got)).toString(), descriptors: descriptorsIn(control, written) };
+      return { text: Buffer.from(data.subarray(0, got)).toString(), descriptors: descriptorsIn(control, written) };
     }
     if (got === 0) return undefined;
     const number = koffi.errno();
@@ -130,12 +125,6 @@ function failed(step: string) {
   return systemError(step, koffi.errno());
 }
 
-/**
- * struct msghdr (64 bit):  0 name   8 u32 its length   16 iov   24 u64 count   32 control   40 u64 its length
- * 48 i32 flags
- *
- * struct iovec:  0 base   8 u64 length
- */
 function open(): Buffers {
   const libc = loadLibrary("libc.so.6");
   const native: Native = {
@@ -147,21 +136,5 @@ function open(): Buffers {
     // Variadic in C; on x86-64 and arm64 its arguments travel like those of any other function.
     syscall: libc.func("long syscall(long number, long a, long b, long c)") as unknown as Native["syscall"],
   };
-  const sizes = [maxTextBytes, controlBytes, 16, 56];
-  const [text, control, iov, header] = sizes.map((size) => koffi.alloc("uint8_t", size));
-  const iovView = new DataView(koffi.view(iov, 16));
-  iovView.setBigUint64(0, koffi.address(text), true);
-  const headerView = new DataView(koffi.view(header, 56));
-  for (let at = 0; at < 56; at += 8) headerView.setBigUint64(at, 0n, true);
-  headerView.setBigUint64(16, koffi.address(iov), true);
-  headerView.setBigUint64(24, 1n, true);
-  headerView.setBigUint64(32, koffi.address(control), true);
-  return {
-    native,
-    header,
-    headerView,
-    iov: iovView,
-    text: new Uint8Array(koffi.view(text, maxTextBytes)),
-    control: new DataView(koffi.view(control, controlBytes)),
-  };
+  return { native, ...allocateMessageHeader(maxTextBytes, controlBytes) };
 }

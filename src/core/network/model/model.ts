@@ -24,6 +24,25 @@ export interface NetworkSpec {
   readonly labels: Readonly<Record<string, string>>;
 }
 
+/** A network that has only the default settings. */
+export function plainNetworkSpec(name: string, driver: string): NetworkSpec {
+  return {
+    name,
+    driver,
+    scope: undefined,
+    ipam: { driver: "default", options: {}, pools: [] },
+    enableIpv4: true,
+    enableIpv6: false,
+    internal: false,
+    attachable: false,
+    ingress: false,
+    configOnly: false,
+    configFrom: undefined,
+    options: {},
+    labels: {},
+  };
+}
+
 export interface IpamSpec {
   readonly driver: string;
   readonly options: Readonly<Record<string, string>>;

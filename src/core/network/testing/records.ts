@@ -1,6 +1,14 @@
 import { type IpAddress, type MacAddress, parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import type { SourceGuard } from "../firewall/source-guard.ts";
-import { type Endpoint, type EndpointRequest, type Network, type NetworkSpec, plainEndpoint } from "../model/model.ts";
+
+import {
+  type Endpoint,
+  type EndpointRequest,
+  type Network,
+  type NetworkSpec,
+  plainEndpoint,
+  plainNetworkSpec,
+} from "../model/model.ts";
 import type { AddressClaims } from "../networks/ipam/addresses.ts";
 
 /** For tests that open a driver alone. */
@@ -8,22 +16,7 @@ export const noSourceGuard: Pick<SourceGuard, "ensure" | "remove"> = { ensure: a
 
 /** Builders for this module's tests. */
 export function testSpec(name: string, change: Partial<NetworkSpec> = {}): NetworkSpec {
-  return {
-    name,
-    driver: "bridge",
-    scope: undefined,
-    ipam: { driver: "default", options: {}, pools: [] },
-    enableIpv4: true,
-    enableIpv6: false,
-    internal: false,
-    attachable: false,
-    ingress: false,
-    configOnly: false,
-    configFrom: undefined,
-    options: {},
-    labels: {},
-    ...change,
-  };
+  return { ...plainNetworkSpec(name, "bridge"), ...change };
 }
 
 export function testNetwork(name: string, change: Partial<NetworkSpec> = {}, subnet = "172.18.0.0/16"): Network {

@@ -81,15 +81,10 @@ export function createService(draft: Draft, { id, local, now, features, ...reque
   complete(draft, { id, before: undefined }, features);
 }
 
-interface ServiceUpdate {
-  readonly id: string;
+interface ServiceUpdate extends ServiceCreation {
   /** The version that the client has read. */
   readonly version: bigint;
-  readonly spec: ServiceSpec;
   readonly rollback: "" | "previous";
-  readonly local: LocalNetwork;
-  readonly now: Date;
-  readonly features: Features;
 }
 
 /** Gives the service a new spec, or its previous one (reference: swarm-control-plane 12.7). */

@@ -2,12 +2,12 @@
 
 import { create, equals, toJsonString } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
-import type { NodeNetworks, SwarmNetwork } from "../../../core/network/mod.ts";
+import type { Attachment, NodeNetworks, SwarmNetwork } from "../../../core/network/mod.ts";
 import { KeyedMutex, withSignal } from "../../../lib/base/async.ts";
 import { Condition } from "../../../lib/base/condition.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
-import { type Cidr, familyOf, parseCidr, tryParseCidr } from "../../../lib/base/ip.ts";
+import { familyOf, parseCidr, tryParseCidr } from "../../../lib/base/ip.ts";
 import { afterRunningFor } from "../../../lib/base/running-time.ts";
 import { Wakeup } from "../../../lib/base/wakeup.ts";
 import {
@@ -31,13 +31,6 @@ import { isFeatureAttachment, isIngress, isPredefined } from "../../shared/state
 import { isServiceTask } from "../tasks/mod.ts";
 import { statusOf } from "./agent.ts";
 import { Claims, type ClaimsOptions } from "./claims.ts";
-
-/** An attachment that runs here, so its network is installed. */
-export interface RunningAttachment {
-  readonly attachmentId: string;
-  readonly networkId: string;
-  readonly addresses: readonly Cidr[];
-}
 
 type Progress =
   | { readonly kind: "waiting" }
@@ -152,7 +145,7 @@ export class Worker {
   }
 
   /** Resolves when the attachment runs here. @throws {EngineError} if the manager refused or removed it. */
-  async running(attachmentId: string, signal: AbortSignal): Promise<RunningAttachment> {
+  async running(attachmentId: string, signal: AbortSignal): Promise<Attachment> {
     let wasHere = false;
     for (;;) {
       const changed = this.#changed.next();
@@ -378,7 +371,7 @@ function hasSubnetsFor(ours: NetworkAttachment, ofTask: NetworkAttachment): bool
   return ofTask.addresses.every((address) => knows(ours, address) || !knows(ofTask, address));
 }
 
-function runningOf(task: Task): RunningAttachment {
+function runningOf(task: Task): Attachment {
   const [attachment] = task.networks;
   return {
     attachmentId: task.id,

@@ -2,23 +2,9 @@ import { type Cidr, familyOf, type IpAddress, type IpFamily, isLinkLocal, networ
 import { gatewayBridgeName } from "../../drivers/bridge/gateway-bridge.ts";
 import { bridgeOptionKeys } from "../../drivers/bridge/options.ts";
 import type { NetworksConfig } from "../../model/config.ts";
-import type { IpamPoolSpec, NetworkSpec } from "../../model/model.ts";
+import { type IpamPoolSpec, type NetworkSpec, plainNetworkSpec } from "../../model/model.ts";
 
-const plain: NetworkSpec = {
-  name: "",
-  driver: "",
-  scope: "local",
-  ipam: { driver: "default", options: {}, pools: [] },
-  enableIpv4: true,
-  enableIpv6: false,
-  internal: false,
-  attachable: false,
-  ingress: false,
-  configOnly: false,
-  configFrom: undefined,
-  options: {},
-  labels: {},
-};
+const plain: NetworkSpec = { ...plainNetworkSpec("", ""), scope: "local" };
 
 export const hostSpec: NetworkSpec = { ...plain, name: "host", driver: "host" };
 export const noneSpec: NetworkSpec = { ...plain, name: "none", driver: "null" };

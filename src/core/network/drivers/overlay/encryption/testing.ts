@@ -7,7 +7,7 @@ import { type IpAddress, macFromIpv4, parseCidr, parseIp } from "../../../../../
 import { silentLog } from "../../../../../lib/base/log.ts";
 import { Secret } from "../../../../../lib/base/secret.ts";
 import { type FakeKernel, type Kernel, openFakeKernel } from "../../../../kernel/mod.ts";
-import { type Endpoint, type Network, plainEndpoint } from "../../../model/model.ts";
+import { type Endpoint, type Network, plainEndpoint, plainNetworkSpec } from "../../../model/model.ts";
 import { RestartBarrier } from "../../../model/restart-barrier.ts";
 import type { OverlayPeer, PeerTable } from "../../../model/swarm.ts";
 import { noSourceGuard } from "../../../testing/records.ts";
@@ -36,19 +36,10 @@ export function network(number: number, { isPlain = false } = {}): Network {
     createdAt: "",
     scope: "global",
     spec: {
-      name: `secret${number}`,
-      driver: "overlay",
+      ...plainNetworkSpec(`secret${number}`, "overlay"),
       scope: "global",
-      ipam: { driver: "default", options: {}, pools: [] },
-      enableIpv4: true,
-      enableIpv6: false,
-      internal: false,
       attachable: true,
-      ingress: false,
-      configOnly: false,
-      configFrom: undefined,
       options: isPlain ? {} : { encrypted: "" },
-      labels: {},
     },
     pools: [{ subnet: parseCidr(`10.0.${number}.0/24`), gateway: parseIp(`10.0.${number}.1`), auxiliary: {} }],
     vnis: [4000 + number],
