@@ -1,4 +1,5 @@
 import { bitsOf, familyOf, networkOf } from "../../lib/base/ip.ts";
+import { unless } from "../../lib/base/missing.ts";
 import { errno } from "./ffi/errno.ts";
 import { isExists, isNotFound, KernelError } from "./kernel.ts";
 import { forgetLearned } from "./learned.ts";
@@ -63,19 +64,15 @@ export function kernelAppliers(namespaces: Namespaces, contexts: NftContexts): A
       return undefined;
     },
     "rule.ensure": (step) => {
-      try {
-        namespaces.get(step.object.ns).route().request(describeStep(step), newRule(step.object.rule));
-      } catch (error) {
-        if (!isExists(error)) throw error;
-      }
+      unless(isExists, () =>
+        namespaces.get(step.object.ns).route().request(describeStep(step), newRule(step.object.rule)),
+      );
       return undefined;
     },
     "rule.remove": (step) => {
-      try {
-        namespaces.get(step.object.ns).route().request(describeStep(step), deleteRule(step.object.rule));
-      } catch (error) {
-        if (!isNotFound(error)) throw error;
-      }
+      unless(isNotFound, () =>
+        namespaces.get(step.object.ns).route().request(describeStep(step), deleteRule(step.object.rule)),
+      );
       return undefined;
     },
     "neighbour.ensure": (step) => ensureEntry(namespaces, step),
@@ -167,11 +164,7 @@ function onLink(
 
 /** Sends a request that removes something. Succeeds if the object, its link or its namespace is gone. */
 function fromLink(...args: Parameters<typeof onLink>): void {
-  try {
-    onLink(...args);
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  unless(isNotFound, () => onLink(...args));
 }
 
 function routeRequest(route: Route, linkIndex: number): RouteRequest {

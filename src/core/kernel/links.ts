@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type MacAddress, macFromBytes } from "../../lib/base/ip.ts";
+import { unless } from "../../lib/base/missing.ts";
 import { ensureAdopted, releaseAdopted } from "./adopted-link.ts";
 import { errno } from "./ffi/errno.ts";
 import { isNotFound, KernelError } from "./kernel.ts";
@@ -126,12 +127,7 @@ export async function removeLink(namespaces: Namespaces, step: StepOf<"link.remo
 }
 
 export function findLink(socket: NetlinkSocket, name: string): LinkRecord | undefined {
-  try {
-    return decodeLink(socket.get(`look for link "${name}"`, getLink(name)));
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  return unless(isNotFound, () => decodeLink(socket.get(`look for link "${name}"`, getLink(name))));
 }
 
 export function allLinks(socket: NetlinkSocket): readonly LinkRecord[] {
@@ -364,12 +360,8 @@ function adoptable(work: Work<Link>, name: string, fits: (record: LinkRecord) =>
 }
 
 function deleteIfThere(work: Work<Link>, record: LinkRecord): void {
-  try {
-    work.socket.request(work.step, deleteLink(record.index));
-  } catch (error) {
-    // A veth disappears by itself, shortly after the namespace of its other end.
-    if (!isNotFound(error)) throw error;
-  }
+  // A veth disappears by itself, shortly after the namespace of its other end.
+  unless(isNotFound, () => work.socket.request(work.step, deleteLink(record.index)));
 }
 
 /** Changes the properties that differ and brings the link up. */

@@ -1,3 +1,4 @@
+import { unless } from "../../lib/base/missing.ts";
 import { errno } from "./ffi/errno.ts";
 import { type FrameMatch, isExists, isNotFound, KernelError, type LinkInfo, type Redirect } from "./kernel.ts";
 import { allLinks } from "./links.ts";
@@ -22,11 +23,7 @@ export function ensureRedirect(socket: NetlinkSocket, redirect: Redirect, matche
 }
 
 function ensureQdisc(socket: NetlinkSocket, linkIndex: number): void {
-  try {
-    socket.request("add the qdisc clsact (module sch_ingress)", newIngressQdisc(linkIndex));
-  } catch (error) {
-    if (!isExists(error)) throw error;
-  }
+  unless(isExists, () => socket.request("add the qdisc clsact (module sch_ingress)", newIngressQdisc(linkIndex)));
 }
 
 export function setReturns(socket: NetlinkSocket, from: number, links: readonly LinkInfo[]): void {
@@ -51,11 +48,7 @@ export function addReturns(socket: NetlinkSocket, from: number, link: Pick<LinkI
 export function removeRedirect(socket: NetlinkSocket, redirect: Redirect): void {
   // Without a qdisc the kernel would answer EINVAL.
   if (!redirectsFrom(socket, redirect.from).some(({ to }) => to === redirect.to)) return;
-  try {
-    socket.request("remove a tc filter", deleteRedirect(redirect));
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  unless(isNotFound, () => socket.request("remove a tc filter", deleteRedirect(redirect)));
 }
 
 /**

@@ -61,7 +61,7 @@ export function hasCode(error: unknown, code: ErrorCode): error is EngineError {
   return error instanceof EngineError && error.code === code;
 }
 
-/** A handler for a promise's `catch`, which turns only `not-found` into a value. */
+/** Makes a handler for a promise's `catch`, which turns only `not-found` into a value. */
 export function ifNotFound<T>(fallback: T): (error: unknown) => T {
   return (error) => {
     if (hasCode(error, "not-found")) return fallback;

@@ -41,7 +41,8 @@ export function unless<T>(isExpected: (error: unknown) => boolean, call: () => T
   }
 }
 
-function fallbackIf(isExpected: (error: unknown) => boolean) {
+/** Makes such a function `if…` for other errors. */
+export function fallbackIf(isExpected: (error: unknown) => boolean) {
   return <T>(fallback: T) =>
     (error: unknown): T => {
       if (isExpected(error)) return fallback;

@@ -25,6 +25,15 @@ export function processName(pid: number): string | undefined {
 }
 
 /**
+ * The fields of /proc/PID/stat from the third on, which is the state (proc(5)); undefined if the process has ended.
+ * The name before them may contain anything.
+ */
+export function processStat(pid: number): readonly string[] | undefined {
+  const text = readUnless(isNotShown, `/proc/${pid}/stat`);
+  return text?.slice(text.lastIndexOf(")") + 2).split(" ");
+}
+
+/**
  * @returns an empty text if the process has ended.
  * @throws {EngineError} `unavailable` if the file cannot be read in time.
  */

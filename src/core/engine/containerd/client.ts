@@ -7,6 +7,7 @@ import { Hub } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
 import { Http2Sessions } from "../../../lib/base/http2-sessions.ts";
+import { fallbackIf } from "../../../lib/base/missing.ts";
 import { retry } from "../../../lib/base/retry.ts";
 import { Containers } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/containers/v1/containers_pb.ts";
 import { Content } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/content/v1/content_pb.ts";
@@ -218,6 +219,9 @@ function reportTaskCall(taskCalls: Hub<string>, request: object): void {
 export function isNotFound(error: unknown): boolean {
   return error instanceof ConnectError && error.code === Code.NotFound;
 }
+
+/** Makes a handler for a call's `catch`, which turns only that error into a value. */
+export const ifAbsent = fallbackIf(isNotFound);
 
 export function isAlreadyExists(error: unknown): boolean {
   return error instanceof ConnectError && error.code === Code.AlreadyExists;

@@ -5,6 +5,7 @@
 export {
   type Containerd,
   hasShimEnded,
+  ifAbsent,
   isAlreadyExists,
   isFailedPrecondition,
   isNotFound,

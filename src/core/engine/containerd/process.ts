@@ -8,7 +8,7 @@ import { EngineError, messageOf } from "../../../lib/base/errors.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { logCheckMs, rotateLog } from "../../../lib/base/log-rotation.ts";
 import { isMissing, isNotShown } from "../../../lib/base/missing.ts";
-import { readProcessMemory } from "../../../lib/base/process-memory.ts";
+import { processStat, readProcessMemory } from "../../../lib/base/process-memory.ts";
 import { environmentFor } from "../../../lib/base/program-environment.ts";
 import { replacedProgram } from "../../../lib/base/programs.ts";
 import { readUnless } from "../../../lib/base/read-text.ts";
@@ -391,13 +391,8 @@ function mainStackIn(log: string): string {
 
 /** A zombie counts as dead. Its pid remains until its parent collects it. */
 function isAlive(pid: number): boolean {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    return !/^[ZX]/.test(stat.slice(stat.lastIndexOf(")") + 2));
-  } catch (error) {
-    if (!isNotShown(error)) throw error;
-    return false;
-  }
+  const state = processStat(pid)?.[0];
+  return state !== undefined && state !== "Z" && state !== "X";
 }
 
 /** Whether somebody listens on a socket whose file is gone, so that nobody can find it any more. */

@@ -4,7 +4,7 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { newHexId } from "../../../lib/base/ids.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Random } from "../../../lib/base/random.ts";
-import { type Containerd, isNotFound, rawMessage } from "../containerd/mod.ts";
+import { type Containerd, ifAbsent, isNotFound, rawMessage } from "../containerd/mod.ts";
 import {
   diffContainer,
   type Leased,
@@ -118,11 +118,7 @@ export class WrittenLayers {
   /** Removes the files of a container. Idempotent. */
   async remove(containerId: string): Promise<void> {
     const { containerd, snapshotter } = this.#deps;
-    try {
-      await containerd.snapshots.remove({ snapshotter, key: containerId });
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-    }
+    await containerd.snapshots.remove({ snapshotter, key: containerId }).catch(ifAbsent(undefined));
   }
 
   async #store(leased: Leased, layer: AsyncIterable<Uint8Array>, signal: AbortSignal) {

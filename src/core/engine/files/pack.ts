@@ -1,4 +1,5 @@
 import { closeSync, constants, fstatSync, readSync, type Stats } from "node:fs";
+import { isMissing, unless } from "../../../lib/base/missing.ts";
 import { getXattr, listXattrs } from "../../kernel/files/mod.ts";
 import { linkAt, lstatSync, openSync, readdirSync } from "./disk.ts";
 import { encodeEntry, paddingOf, type TarEntry, type TarKind, tarEnd } from "./tar.ts";
@@ -124,13 +125,7 @@ function kindOf(stat: Stats): TarKind | undefined {
 }
 
 function readDirectory(path: string): readonly string[] {
-  try {
-    return readdirSync(path).toSorted((a, b) => (a < b ? -1 : 1));
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "ENOENT" || code === "ENOTDIR") return [];
-    throw error;
-  }
+  return unless(isMissing, () => readdirSync(path))?.toSorted((a, b) => (a < b ? -1 : 1)) ?? [];
 }
 
 export function xattrsOf(path: string): ReadonlyMap<string, Uint8Array> {

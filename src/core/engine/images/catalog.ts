@@ -2,7 +2,7 @@ import { KeyedMutex } from "../../../lib/base/async.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { getOwn } from "../../../lib/base/records.ts";
-import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
+import { type Containerd, ifAbsent, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
 import type { ImageDetail, ImageToRun } from "../model.ts";
 import { chainIds } from "./codec.ts";
 import { type CatalogEntry, formerIdLabel, labelSuffixes, type RecordIndex, type StoredImage } from "./record-index.ts";
@@ -130,11 +130,7 @@ export class Catalog implements Disposable {
 
   /** Removes a name. If it is an anchor, containerd has deleted the unused content before this returns. Idempotent. */
   async forget(name: string): Promise<void> {
-    try {
-      await this.#records.delete(name, { sync: isDigest(name) });
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-    }
+    await this.#records.delete(name, { sync: isDigest(name) }).catch(ifAbsent(undefined));
     crashPoint("image.remove");
   }
 

@@ -8,13 +8,7 @@ import { ifUnreadable } from "../../../lib/base/missing.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { countSpentBytes } from "../../../lib/base/spent-buffers.ts";
 import { WriteAction } from "../../../lib/wire/gen/github.com/containerd/containerd/api/services/content/v1/content_pb.ts";
-import {
-  type Containerd,
-  type ContentWrite,
-  isAlreadyExists,
-  isNotFound,
-  type WriteRequest,
-} from "../containerd/mod.ts";
+import { type Containerd, type ContentWrite, ifAbsent, isAlreadyExists, type WriteRequest } from "../containerd/mod.ts";
 import { digestOf } from "./codec.ts";
 
 /** How much is read from a file, or sent to containerd, at a time. */
@@ -255,21 +249,13 @@ export async function findBlob(
   digest: string,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  try {
-    return Number((await containerd.content.info({ digest }, { signal })).info?.size ?? 0n);
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  const found = await containerd.content.info({ digest }, { signal }).catch(ifAbsent(undefined));
+  return found && Number(found.info?.size ?? 0n);
 }
 
 /** Deletes an unfinished write. */
 export async function abortBlob(containerd: Containerd, ref: string): Promise<void> {
-  try {
-    await containerd.content.abort({ ref });
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  await containerd.content.abort({ ref }).catch(ifAbsent(undefined));
 }
 
 /** The file of a blob below the directory of containerd's content store. */

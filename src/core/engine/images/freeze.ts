@@ -3,7 +3,7 @@ import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { Status } from "../../../lib/wire/gen/github.com/containerd/containerd/api/types/task/task_pb.ts";
-import { type Containerd, isAlreadyExists, isNotFound, isNotFrozen, rawMessage } from "../containerd/mod.ts";
+import { type Containerd, ifAbsent, isAlreadyExists, isNotFound, isNotFrozen, rawMessage } from "../containerd/mod.ts";
 
 const ownerLabel = "weft.lease";
 const ownerValue = "frozen";
@@ -85,11 +85,6 @@ async function thaw({ containerd, log }: FreezeDeps, leaseId: string): Promise<v
 }
 
 async function isRunning(containerd: Containerd, containerId: string): Promise<boolean> {
-  try {
-    const { process } = await containerd.tasks.get({ containerId });
-    return process?.status === Status.RUNNING;
-  } catch (error) {
-    if (isNotFound(error)) return false;
-    throw error;
-  }
+  const task = await containerd.tasks.get({ containerId }).catch(ifAbsent(undefined));
+  return task?.process?.status === Status.RUNNING;
 }

@@ -2,7 +2,7 @@ import { KeyedMutex } from "../../../lib/base/async.ts";
 import { newHexId } from "../../../lib/base/ids.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Random } from "../../../lib/base/random.ts";
-import { type Containerd, isNotFound } from "../containerd/mod.ts";
+import { type Containerd, ifAbsent } from "../containerd/mod.ts";
 import { engineLabel } from "../lifecycle/labels.ts";
 
 const ownerLabel = "weft.lease";
@@ -104,10 +104,6 @@ export class WorkLease {
   }
 
   async #delete(id: string, sync: boolean): Promise<void> {
-    try {
-      await this.#containerd.leases.delete({ id, sync });
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-    }
+    await this.#containerd.leases.delete({ id, sync }).catch(ifAbsent(undefined));
   }
 }

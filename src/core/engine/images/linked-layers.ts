@@ -6,7 +6,7 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { pathExists } from "../../../lib/base/missing.ts";
 import type { Random } from "../../../lib/base/random.ts";
-import { type Containerd, isNotFound } from "../containerd/mod.ts";
+import { type Containerd, ifAbsent } from "../containerd/mod.ts";
 import { storeDocuments, storeImage } from "./assemble.ts";
 import { Catalog } from "./catalog.ts";
 import { chainIds, type Descriptor, decodeConfig, type Manifest, mediaTypes } from "./codec.ts";
@@ -267,10 +267,6 @@ async function labelsOf(
   snapshotter: string,
   key: string,
 ): Promise<Readonly<Record<string, string>>> {
-  try {
-    return (await containerd.snapshots.stat({ snapshotter, key })).info?.labels ?? {};
-  } catch (error) {
-    if (isNotFound(error)) return {};
-    throw error;
-  }
+  const snapshot = await containerd.snapshots.stat({ snapshotter, key }).catch(ifAbsent(undefined));
+  return snapshot?.info?.labels ?? {};
 }

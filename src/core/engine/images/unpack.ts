@@ -4,7 +4,7 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { newHexId } from "../../../lib/base/ids.ts";
 import type { Random } from "../../../lib/base/random.ts";
 import { syncFileSystem } from "../../kernel/files/mod.ts";
-import { type Containerd, isAlreadyExists, isNotFound, rawMessage } from "../containerd/mod.ts";
+import { type Containerd, ifAbsent, isAlreadyExists, isNotFound, rawMessage } from "../containerd/mod.ts";
 import { layersOf, type SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { chainIds, type Descriptor, unpackableType } from "./codec.ts";
 import type { Leased } from "./lease.ts";
@@ -174,11 +174,7 @@ async function apply(
 
 /** Removes a snapshot. Idempotent. */
 export async function removeSnapshot(containerd: Containerd, snapshotter: string, key: string): Promise<void> {
-  try {
-    await containerd.snapshots.remove({ snapshotter, key });
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  await containerd.snapshots.remove({ snapshotter, key }).catch(ifAbsent(undefined));
 }
 
 /** The names of the snapshot and of all below it, top first. Empty if there is no such snapshot. */

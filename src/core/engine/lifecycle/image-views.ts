@@ -1,4 +1,4 @@
-import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
+import { type Containerd, ifAbsent, isAlreadyExists } from "../containerd/mod.ts";
 import type { ContainerRecord } from "../model.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { labelsOf } from "./labels.ts";
@@ -42,11 +42,7 @@ export class ImageViews {
   async removeAll(record: ContainerRecord): Promise<void> {
     const { containerd, snapshotter } = this.#context;
     for (const index of indexesOf(record)) {
-      try {
-        await containerd.snapshots.remove({ snapshotter, key: keyOf(record.id, index) });
-      } catch (error) {
-        if (!isNotFound(error)) throw error;
-      }
+      await containerd.snapshots.remove({ snapshotter, key: keyOf(record.id, index) }).catch(ifAbsent(undefined));
     }
   }
 }

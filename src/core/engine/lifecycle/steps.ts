@@ -10,7 +10,7 @@ import { realBindSource } from "../../data-root/mod.ts";
 import { serveUrgentSockets } from "../../kernel/mod.ts";
 import type { ContainerNetworks, SandboxRequest } from "../../network/mod.ts";
 import { devicesFor, readCdiDevices, withDevices } from "../cdi/mod.ts";
-import { type Containerd, isAlreadyExists, isNotFound } from "../containerd/mod.ts";
+import { type Containerd, ifAbsent, isAlreadyExists } from "../containerd/mod.ts";
 import type { ContainerRecord, MountPoint } from "../model.ts";
 import { blockDeviceOf, lookUpDevices, untilDevicesAnswer } from "../runtime-spec/devices.ts";
 import { encodeSpec, specTypeUrl } from "../runtime-spec/encode.ts";
@@ -172,11 +172,7 @@ export class StepRunner {
 
   async removeSnapshot(key: string): Promise<void> {
     const { containerd, snapshotter } = this.#context;
-    try {
-      await containerd.snapshots.remove({ snapshotter, key });
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-    }
+    await containerd.snapshots.remove({ snapshotter, key }).catch(ifAbsent(undefined));
   }
 
   async #run(kind: StepKind, input: StepInput, outcome: Outcome, signal: AbortSignal): Promise<void> {

@@ -1,5 +1,12 @@
 import type { Log } from "../../../lib/base/log.ts";
-import { type Containerd, isAlreadyExists, isFailedPrecondition, isNotFound, rawMessage } from "../containerd/mod.ts";
+import {
+  type Containerd,
+  ifAbsent,
+  isAlreadyExists,
+  isFailedPrecondition,
+  isNotFound,
+  rawMessage,
+} from "../containerd/mod.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
 import type { Runtime } from "../runtime-spec/runtimes.ts";
 import type { LiveContainer } from "./container.ts";
@@ -100,11 +107,7 @@ export class Tasks {
       if (isNotFound(error) || isFailedPrecondition(error)) return;
       throw error;
     }
-    try {
-      await tasks.wait({ containerId: id }, { timeoutMs: 10_000 });
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-    }
+    await tasks.wait({ containerId: id }, { timeoutMs: 10_000 }).catch(ifAbsent(undefined));
   }
 
   /** Removes a task that has ended, and its container. */
@@ -121,11 +124,7 @@ export class Tasks {
         await this.kill(id);
       }
     }
-    try {
-      await containers.delete({ id });
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-    }
+    await containers.delete({ id }).catch(ifAbsent(undefined));
   }
 
   /** Removes a task in any state, and its container. */

@@ -2,6 +2,7 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import type { IpAddress, MacAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Meter } from "../../../lib/base/meter.ts";
+import { unless } from "../../../lib/base/missing.ts";
 import { inNamespace } from "../ffi/namespace.ts";
 import type { RouteInfo } from "../kernel.ts";
 import { allLinks } from "../links.ts";
@@ -94,12 +95,8 @@ function watched(
   const numbers = new Map<string, number>();
   const listenToPeers = () => inNamespace(namespaces.get("host").fd, () => watcher.listen("peers"));
   const listenToSecurity = () => {
-    try {
-      inNamespace(namespaces.get("host").fd, () => watcher.listen("security"));
-    } catch (error) {
-      // There is nothing to watch without xfrm, and the step itself reports the error.
-      if (!isWithoutXfrm(error)) throw error;
-    }
+    // There is nothing to watch without xfrm, and the step itself reports the error.
+    unless(isWithoutXfrm, () => inNamespace(namespaces.get("host").fd, () => watcher.listen("security")));
   };
   return {
     ...appliers,

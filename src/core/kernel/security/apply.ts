@@ -1,3 +1,4 @@
+import { unless } from "../../../lib/base/missing.ts";
 import { isFeatureDisabled } from "../disabled-features.ts";
 import { errno } from "../ffi/errno.ts";
 import { isExists, isNotFound, KernelError } from "../kernel.ts";
@@ -70,11 +71,7 @@ function ensureState(
       const detail = `the security association from ${found.source} has the same SPI until keys are rotated`;
       throw new KernelError(name, errno.EEXIST, detail);
     }
-    try {
-      socket.request(name, deleteState(state));
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-    }
+    unless(isNotFound, () => socket.request(name, deleteState(state)));
   }
 }
 
@@ -90,12 +87,7 @@ function stateInPlace(
   socket: NetlinkSocket,
   step: StepOf<"xfrm-state.ensure" | "xfrm-state.remove">,
 ): StateRecord | undefined {
-  try {
-    return decodeState(socket.get(describeStep(step), getState(step.object.state)));
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  return unless(isNotFound, () => decodeState(socket.get(describeStep(step), getState(step.object.state))));
 }
 
 /** Runs a removal. Without the namespace, or without xfrm in the kernel, there is nothing to remove. */

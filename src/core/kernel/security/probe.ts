@@ -1,5 +1,6 @@
 import { randomInt } from "node:crypto";
 import { type IpAddress, type IpFamily, parseIp } from "../../../lib/base/ip.ts";
+import { unless } from "../../../lib/base/missing.ts";
 import { Secret } from "../../../lib/base/secret.ts";
 import { isFeatureDisabled } from "../disabled-features.ts";
 import { errno } from "../ffi/errno.ts";
@@ -88,11 +89,7 @@ function tryState(socket: NetlinkSocket, ends: Ends): void {
 
 /** Another weftd may be sweeping at this moment. */
 function remove(socket: NetlinkSocket, message: MessageBuilder): void {
-  try {
-    socket.request(trying, message);
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  unless(isNotFound, () => socket.request(trying, message));
 }
 
 /** Whether ESP works with a cipher that does nothing; undefined if unknown. The kernel looks for the cipher first. */

@@ -1,3 +1,4 @@
+import { unless } from "../../../lib/base/missing.ts";
 import { isNotFound } from "../kernel.ts";
 import { type KernelObject, type Netns, objectKey } from "../model.ts";
 import type { MessageBuilder } from "../netlink/codec.ts";
@@ -49,10 +50,5 @@ export function sweepSecurity(
 
 /** Opens the namespace's socket for xfrm; undefined if the kernel has no xfrm. */
 export function openIfAble(namespaces: Namespaces, ns: Netns): NetlinkSocket | undefined {
-  try {
-    return namespaces.get(ns).xfrm();
-  } catch (error) {
-    if (isWithoutXfrm(error)) return undefined;
-    throw error;
-  }
+  return unless(isWithoutXfrm, () => namespaces.get(ns).xfrm());
 }

@@ -1,13 +1,12 @@
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Writable } from "node:stream";
 import { writeFileAtomic } from "../../../lib/base/atomic-file.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
 import type { Log } from "../../../lib/base/log.ts";
-import { isNotShown } from "../../../lib/base/missing.ts";
 import { signalQuietly } from "../../../lib/base/process-group.ts";
+import { processStat } from "../../../lib/base/process-memory.ts";
 import { environmentFor } from "../../../lib/base/program-environment.ts";
 import { readOrUndefined } from "../../../lib/base/read-text.ts";
 import { raiseDescriptor } from "../ffi/descriptors.ts";
@@ -93,13 +92,7 @@ export function endHolder(holder: Holder): void {
   if (isAlive(holder)) signalQuietly(holder.pid, "SIGKILL");
 }
 
-/** The start time of a process: field 22 of /proc/PID/stat (proc(5)). The name before it may contain anything. */
+/** The start time of a process: field 22 of /proc/PID/stat. */
 function startTime(pid: number): string | undefined {
-  try {
-    const text = readFileSync(`/proc/${pid}/stat`, "utf8");
-    return text.slice(text.lastIndexOf(")") + 2).split(" ")[19];
-  } catch (error) {
-    if (!isNotShown(error)) throw error;
-    return undefined;
-  }
+  return processStat(pid)?.[19];
 }

@@ -6,6 +6,7 @@
 //   1          1          `accept_ra` is 2, because only a router answers as a proxy.
 //   0 or 2     any        A router. systemd-networkd and NetworkManager set 0, and read advertisements themselves.
 import { readdirSync } from "node:fs";
+import { unless } from "../../../lib/base/missing.ts";
 import { ownNamespaceFd } from "../ffi/namespace.ts";
 import { isNotFound } from "../kernel.ts";
 import { ensureSysctl, readSysctl } from "./sysctl.ts";
@@ -45,12 +46,7 @@ function isProxy(link: string): boolean {
 
 /** Undefined if the interface has just gone. */
 function read(link: string, setting: string): string | undefined {
-  try {
-    return readSysctl(ownNamespaceFd(), `${directory}/${link}/${setting}`);
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  return unless(isNotFound, () => readSysctl(ownNamespaceFd(), `${directory}/${link}/${setting}`));
 }
 
 /** Writes the settings in their order, unless the interface has just gone. */

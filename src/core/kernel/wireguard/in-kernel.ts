@@ -1,5 +1,6 @@
 import { closeSync, openSync } from "node:fs";
 import { type Cidr, familyOf, ipFromBytes, ipToBytes } from "../../../lib/base/ip.ts";
+import { unless } from "../../../lib/base/missing.ts";
 import { Secret } from "../../../lib/base/secret.ts";
 import { AF } from "../ffi/libc.ts";
 import { inNamespace } from "../ffi/namespace.ts";
@@ -55,12 +56,7 @@ function openGenericIn(ns: Netns): NetlinkSocket {
 /** Whether the kernel has WireGuard. Asking loads its module. */
 export function isInKernel(): boolean {
   using socket = openNetlink("generic");
-  try {
-    return familyIn(socket) !== 0;
-  } catch (error) {
-    if (isNotFound(error)) return false;
-    throw error;
-  }
+  return unless(isNotFound, () => familyIn(socket) !== 0) ?? false;
 }
 
 function familyIn(socket: NetlinkSocket): number {

@@ -14,7 +14,7 @@ import {
 } from "../../../core/network/mod.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { formatCidr } from "../../../lib/base/ip.ts";
-import { ifUnreadable } from "../../../lib/base/missing.ts";
+import { ifUnreadable, unless } from "../../../lib/base/missing.ts";
 import { readListeners } from "../../../lib/base/socket-table.ts";
 import type { Swarm } from "../../../swarm/shared/mod.ts";
 import { readResolverSettings } from "./resolver-files.ts";
@@ -94,12 +94,7 @@ type Trait = "driver" | "isEncrypted" | "isClosed" | "gossipDigests";
 
 /** Undefined if the namespace has gone. That of a container that stops goes before the records say so. */
 export function linksIn(kernel: Kernel, { netnsPath }: Sandbox): readonly LinkInfo[] | undefined {
-  try {
-    return kernel.links({ path: netnsPath });
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  return unless(isNotFound, () => kernel.links({ path: netnsPath }));
 }
 
 /** Describes a container's endpoint; undefined on networks where it does not meet others. */
