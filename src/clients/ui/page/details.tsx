@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { shell } from "../../../lib/base/foreign-text.ts";
 import type { DetailReply, Details, ReleaseView } from "../model.ts";
-import { Command, Empty, State, type Tone } from "./components.tsx";
+import { Command, Empty, State, TableHead, type Tone } from "./components.tsx";
 import { duration } from "./format.ts";
 import { key } from "./key.ts";
 import type { Placed } from "./state.ts";
@@ -72,16 +72,7 @@ export function Releases({ stack, nowMs }: { readonly stack: string; readonly no
     <>
       <h2>Releases of {stack}</h2>
       <table class="list releases">
-        <thead>
-          <tr>
-            <th>Release</th>
-            <th>State</th>
-            <th>Age</th>
-            <th>By</th>
-            <th>Commit</th>
-            <th>Note</th>
-          </tr>
-        </thead>
+        <TableHead columns={["Release", "State", "Age", "By", "Commit", "Note"]} />
         <tbody>
           {releases.map(({ number, state, createdAt, by, commit, note }) => (
             <tr key={number}>

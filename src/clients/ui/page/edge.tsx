@@ -1,5 +1,5 @@
 import type { AddressStatus, GatewayStatus, PeerStatus } from "../../../server/api/mod.ts";
-import { State, type Tone } from "./components.tsx";
+import { State, TableHead, type Tone } from "./components.tsx";
 import { duration } from "./format.ts";
 import { linkTo } from "./route.ts";
 
@@ -9,13 +9,7 @@ export function FloatingAddresses({ all }: { readonly all: readonly AddressStatu
     <>
       <h2>Floating addresses</h2>
       <table class="list">
-        <thead>
-          <tr>
-            <th>Address</th>
-            <th>Holder</th>
-            <th>Passive nodes</th>
-          </tr>
-        </thead>
+        <TableHead columns={["Address", "Holder", "Passive nodes"]} />
         <tbody>
           {all.map(({ address, holder, standby, unable }) => (
             <tr key={address}>
@@ -47,14 +41,7 @@ export function Peers({ all }: { readonly all: readonly PeerStatus[] }) {
     <>
       <h2>WireGuard peers</h2>
       <table class="list">
-        <thead>
-          <tr>
-            <th>Name</th>
-            <th>Networks</th>
-            <th>Gateway</th>
-            <th>Last contact</th>
-          </tr>
-        </thead>
+        <TableHead columns={["Name", "Networks", "Gateway", "Last contact"]} />
         <tbody>
           {all.flatMap(({ name, networks, gateways }) =>
             gateways.map((gateway) => {

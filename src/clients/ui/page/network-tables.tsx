@@ -3,7 +3,7 @@ import { serviceOfTask, shortName } from "../../../lib/base/task-name.ts";
 import type { NetworkFrontend } from "../../../server/api/mod.ts";
 import type { Details } from "../model.ts";
 import { backendState, frontendTitle } from "../network-text.ts";
-import { State } from "./components.tsx";
+import { State, TableHead } from "./components.tsx";
 import { Problems } from "./overview.tsx";
 import { linkTo } from "./route.ts";
 import { containerLink, type Index } from "./state.ts";
@@ -109,14 +109,7 @@ function Addresses({ all, index }: { readonly all: Inside["addresses"]; readonly
     <>
       <h2>Addresses</h2>
       <table class="list kernel addresses">
-        <thead>
-          <tr>
-            <th>Address</th>
-            <th>Container</th>
-            <th>MAC address</th>
-            <th>Host</th>
-          </tr>
-        </thead>
+        <TableHead columns={["Address", "Container", "MAC address", "Host"]} />
         <tbody>
           {all.map((one) => (
             <tr key={`${one.address} ${one.node}`}>

@@ -1,7 +1,7 @@
 import { shell } from "../../../lib/base/foreign-text.ts";
 import { describeMissingNodes } from "../../../lib/problems/mod.ts";
 import type { PolicyEntry } from "../../../server/api/mod.ts";
-import { Command, Empty, State, type Tone } from "./components.tsx";
+import { Command, Empty, State, TableHead, type Tone } from "./components.tsx";
 import { duration, portOf } from "./format.ts";
 import { linkTo } from "./route.ts";
 import { containerLink, type Index } from "./state.ts";
@@ -26,14 +26,7 @@ export function Policy({ index, nowMs }: { readonly index: Index; readonly nowMs
             <h2>{stack || "Without a stack"}</h2>
             {stack !== "" && <NextStep stack={stack} entries={entries} />}
             <table class="list">
-              <thead>
-                <tr>
-                  <th>Name</th>
-                  <th>State</th>
-                  <th>Rules</th>
-                  <th>Refused in the last hour</th>
-                </tr>
-              </thead>
+              <TableHead columns={["Name", "State", "Rules", "Refused in the last hour"]} />
               <tbody>
                 {entries.map((entry) => (
                   <Entry

@@ -3,7 +3,7 @@ import { conditionOf, countTasks, taskErrorKind } from "../../../lib/problems/mo
 import type { VolumeStatus } from "../../../server/api/mod.ts";
 import type { ServiceView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
-import { Command, Empty, Facts, Image, Ports, State, type Tone, toneOf } from "./components.tsx";
+import { Command, Empty, Facts, Image, Ports, State, TableHead, type Tone, toneOf } from "./components.tsx";
 import { LastOutput, Releases } from "./details.tsx";
 import { duration } from "./format.ts";
 import { lastBackupOf } from "./last-backup.ts";
@@ -193,13 +193,7 @@ export function Service({
 function Volumes({ all, nowMs }: { readonly all: readonly VolumeStatus[]; readonly nowMs: number }) {
   return (
     <table class="list">
-      <thead>
-        <tr>
-          <th>Volume</th>
-          <th>Node</th>
-          <th>Last backup</th>
-        </tr>
-      </thead>
+      <TableHead columns={["Volume", "Node", "Last backup"]} />
       <tbody>
         {all.map((volume) => {
           const { name, node, backup } = volume;
@@ -223,15 +217,7 @@ function Volumes({ all, nowMs }: { readonly all: readonly VolumeStatus[]; readon
 export function Tasks({ all, nowMs }: { readonly all: readonly Placed[]; readonly nowMs: number }) {
   return (
     <table class="list">
-      <thead>
-        <tr>
-          <th>Task</th>
-          <th>State</th>
-          <th>Since</th>
-          <th>Node</th>
-          <th>Address</th>
-        </tr>
-      </thead>
+      <TableHead columns={["Task", "State", "Since", "Node", "Address"]} />
       <tbody>
         {all.map(({ task, name, node, condition }) => (
           <tr key={task.id}>

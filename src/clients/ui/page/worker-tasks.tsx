@@ -1,5 +1,5 @@
 import { shortName } from "../../../lib/base/task-name.ts";
-import { Empty, Image, State } from "./components.tsx";
+import { Empty, Image, State, TableHead } from "./components.tsx";
 import { containerTone } from "./containers.tsx";
 import { NetworkLinks } from "./network-links.tsx";
 import { linkTo } from "./route.ts";
@@ -28,15 +28,7 @@ export function WorkerTasks({ all, index }: { readonly all: readonly WorkerTask[
         <Empty>None run here.</Empty>
       ) : (
         <table class="list">
-          <thead>
-            <tr>
-              <th>Task</th>
-              <th>State</th>
-              <th>Image</th>
-              <th>Address</th>
-              <th>Networks</th>
-            </tr>
-          </thead>
+          <TableHead columns={["Task", "State", "Image", "Address", "Networks"]} />
           <tbody>
             {all.map((task) => (
               <tr key={task.id}>
