@@ -1,5 +1,5 @@
 import type { Stats } from "node:fs";
-import { hasErrno, isMissing } from "../../../lib/base/missing.ts";
+import { hasErrno, isMissing, unless } from "../../../lib/base/missing.ts";
 import { isOpaque } from "../../kernel/files/mod.ts";
 import { linkAt, lstatSync, readdirSync } from "./disk.ts";
 import type { FileChange } from "./model.ts";
@@ -139,10 +139,6 @@ function isWhiteout(stat: Stats): boolean {
 }
 
 function readDirectory(path: string): readonly string[] {
-  try {
-    return readdirSync(path);
-  } catch (error) {
-    if (!isMissing(error) && !hasErrno(error, "ELOOP")) throw error;
-    return [];
-  }
+  const isGone = (error: unknown) => isMissing(error) || hasErrno(error, "ELOOP");
+  return unless(isGone, () => readdirSync(path)) ?? [];
 }

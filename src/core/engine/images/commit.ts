@@ -10,9 +10,8 @@ import { chainIds } from "./codec.ts";
 import { commitConfig, commitDocument, imagePart } from "./commit-config.ts";
 import { diffContainer, storeContainerLayer } from "./container-layer.ts";
 import { whileFrozen } from "./freeze.ts";
-import { goTime } from "./import.ts";
+import { goTime, targetName } from "./import.ts";
 import type { WorkLease } from "./lease.ts";
-import { canonicalString, parseReference, withDefaultTag } from "./reference.ts";
 import type { Unpacker } from "./unpack.ts";
 
 export interface CommitDeps {
@@ -48,7 +47,8 @@ export async function commitContainer(
   options: CommitOptions,
   signal: AbortSignal,
 ): Promise<{ readonly id: string; readonly name: string | undefined }> {
-  const name = targetName(options.reference);
+  // compat: dockerd's words
+  const name = targetName(options.reference, "refusing to create a tag with a digest reference");
   const own = imagePart({ ...container.spec.rawConfig, Labels: container.spec.labels });
   const config = commitConfig(
     own,
@@ -91,13 +91,4 @@ export async function commitContainer(
     await deps.catalog.exclusively(() => deps.catalog.publish(stored, names, [parent.id]));
     return { id: stored.id, name };
   });
-}
-
-function targetName(text: string | undefined): string | undefined {
-  if (text === undefined || text === "") return undefined;
-  const reference = withDefaultTag(parseReference(text));
-  // compat: dockerd's words
-  if (reference.digest !== undefined)
-    throw new EngineError("invalid", "refusing to create a tag with a digest reference");
-  return canonicalString(reference);
 }

@@ -47,7 +47,7 @@ export async function importImage(
   signal: AbortSignal,
 ): Promise<{ readonly id: string; readonly name: string | undefined }> {
   const config = applyChanges(options.changes);
-  const name = targetName(options.reference);
+  const name = targetName(options.reference, "cannot import digest reference"); // compat: dockerd's words
   return await deps.lease.run(async (leased) => {
     const layer = await storeLayer(deps, leased, source, signal);
     const diffIds = [layer.digest];
@@ -62,11 +62,11 @@ export async function importImage(
   });
 }
 
-function targetName(text: string | undefined): string | undefined {
+/** The canonical name for a new image, if it gets one. `refusal` is the error for a name with a digest. */
+export function targetName(text: string | undefined, refusal: string): string | undefined {
   if (text === undefined || text === "") return undefined;
   const reference = withDefaultTag(parseReference(text));
-  // compat: dockerd's words
-  if (reference.digest !== undefined) throw new EngineError("invalid", "cannot import digest reference");
+  if (reference.digest !== undefined) throw new EngineError("invalid", refusal);
   return canonicalString(reference);
 }
 

@@ -58,6 +58,13 @@ function call(name: Name, ...args: Argument[]): number {
   return Number(native(name)(...args));
 }
 
+/** Calls on a thread of the pool. The errno stays on that thread. */
+function callAside(name: Name, ...args: Argument[]): Promise<number> {
+  return new Promise((resolve, reject) => {
+    native(name).async(...args, (error, result) => (error ? reject(error) : resolve(Number(result))));
+  });
+}
+
 /** Returns the result of a call. @throws {KernelError} with the call's errno if it failed. */
 function checked(step: string, result: number): number {
   if (result < 0) throw systemError(step, koffi.errno());
@@ -99,10 +106,8 @@ export function closeFd(fd: number): void {
 }
 
 /** Closes on a thread of the pool, at most 256 at a time. */
-export function closeFdAside(fd: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    native("close").async(fd, (error) => (error ? reject(error) : resolve()));
-  });
+export async function closeFdAside(fd: number): Promise<void> {
+  await callAside("close", fd);
 }
 
 /** Resolves when all that was written to the file system of `path` is on its disk. Waits on a thread of the pool. */
@@ -110,13 +115,7 @@ export async function syncFileSystem(path: string): Promise<void> {
   const step = `sync the file system of ${path}`;
   const fd = openFile(step, path, openFlags.readOnly);
   try {
-    await new Promise<void>((resolve, reject) => {
-      native("syncfs").async(fd, (error, result) => {
-        if (error) reject(error);
-        else if (Number(result) < 0) reject(systemError(step, errno.EIO));
-        else resolve();
-      });
-    });
+    if ((await callAside("syncfs", fd)) < 0) throw systemError(step, errno.EIO);
   } finally {
     closeFd(fd);
   }
@@ -134,14 +133,9 @@ export function syncFileSystemNow(path: string): void {
 }
 
 /** Takes disk space for the first bytes of a file. Waits on a thread of the pool. */
-export function allocateFile(fd: number, sizeBytes: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    native("posix_fallocate").async(fd, 0, sizeBytes, (error, result) => {
-      if (error) reject(error);
-      else if (Number(result) !== 0) reject(systemError("allocate disk space", Number(result)));
-      else resolve();
-    });
-  });
+export async function allocateFile(fd: number, sizeBytes: number): Promise<void> {
+  const result = await callAside("posix_fallocate", fd, 0, sizeBytes);
+  if (result !== 0) throw systemError("allocate disk space", result);
 }
 
 const F_DUPFD_CLOEXEC = 1030;
@@ -279,28 +273,17 @@ export function sendBytesTo(step: string, fd: number, bytes: Uint8Array, address
 }
 
 /** Like `sendBytes`, but on a thread of the pool, for requests that take the kernel long. */
-export function sendBytesAside(step: string, fd: number, bytes: Uint8Array): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const done = (error: unknown, result: number | bigint) => {
-      if (error) reject(error);
-      else if (Number(result) < 0) reject(systemError(step, errno.EIO));
-      else resolve();
-    };
-    native("send").async(fd, bytes, bytes.length, 0, done);
-  });
+export async function sendBytesAside(step: string, fd: number, bytes: Uint8Array): Promise<void> {
+  if ((await callAside("send", fd, bytes, bytes.length, 0)) < 0) throw systemError(step, errno.EIO);
 }
 
 const MSG_DONTWAIT = 0x40;
 
 /** Receives a waiting message on a thread of the pool, and returns its number of bytes. */
-export function receiveAside(step: string, fd: number, buffer: Uint8Array): Promise<number> {
-  return new Promise((resolve, reject) => {
-    native("recv").async(fd, buffer, buffer.length, MSG_DONTWAIT, (error, result) => {
-      if (error) reject(error);
-      else if (Number(result) < 0) reject(systemError(step, errno.EIO));
-      else resolve(Number(result));
-    });
-  });
+export async function receiveAside(step: string, fd: number, buffer: Uint8Array): Promise<number> {
+  const length = await callAside("recv", fd, buffer, buffer.length, MSG_DONTWAIT);
+  if (length < 0) throw systemError(step, errno.EIO);
+  return length;
 }
 
 /** Returns the number of bytes received into `buffer`, or the negated errno. */

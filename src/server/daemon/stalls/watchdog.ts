@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { getEnvironmentData } from "node:worker_threads";
-import { isUnreadable } from "../../../lib/base/missing.ts";
+import { isUnreadable, unless } from "../../../lib/base/missing.ts";
 import { heartbeatSlots, monotonicMs, sampleFunction, type WatchdogData, watchdogKey } from "./model.ts";
 
 /** A stall of this length may never end, so it is logged from here. */
@@ -24,13 +24,8 @@ async function waitUntilLate(): Promise<bigint> {
 
 /** The kernel function in which the main thread sleeps; undefined if it is running or the kernel does not say. */
 function waitChannel(): string | undefined {
-  try {
-    const name = readFileSync("/proc/self/wchan", "latin1");
-    return name === "0" ? undefined : name;
-  } catch (error) {
-    if (!isUnreadable(error)) throw error;
-    return undefined;
-  }
+  const name = unless(isUnreadable, () => readFileSync("/proc/self/wchan", "latin1"));
+  return name === "0" ? undefined : name;
 }
 
 async function followStall(last: bigint): Promise<void> {

@@ -1,9 +1,8 @@
-// compat: the error messages in this file use Docker's exact words, because scripts read them.
-import { EngineError } from "../../../lib/base/errors.ts";
 import { nodeDownReason } from "../../../lib/problems/mod.ts";
 import type { Node } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeRole, NodeStatus_State } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { NodePurpose } from "../../shared/swarm.ts";
+import { onlyMatch } from "./lookups.ts";
 
 /** Finds a node by its id, its host name or the name in its spec, or a unique beginning of its id. */
 export function findNode(nodes: readonly Node[], term: string, purpose: NodePurpose = "use"): Node {
@@ -13,12 +12,7 @@ export function findNode(nodes: readonly Node[], term: string, purpose: NodePurp
   const named = nodes.filter((node) => nameOf(node) === term);
   const found =
     named.length > 0 ? meantBy(named, purpose) : nodes.filter(({ id }) => term !== "" && id.startsWith(term));
-  const [first, second] = found;
-  if (first === undefined) throw new EngineError("not-found", `node ${term} not found`);
-  if (second !== undefined) {
-    throw new EngineError("invalid", `node ${term} is ambiguous (${found.length} matches found)`);
-  }
-  return first;
+  return onlyMatch(found, "node", term);
 }
 
 /** A host that joins again has a new node beside its former one. Its name means the new one, except in a removal. */

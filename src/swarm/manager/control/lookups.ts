@@ -19,7 +19,11 @@ export function findObject<K extends NamedKind>(view: View, kind: K, term: strin
   if (exact !== undefined) return exact;
   const all = view.list(kind);
   const named = all.filter((object) => nameOf(object) === term);
-  const found = named.length > 0 ? named : all.filter(({ id }) => term !== "" && id.startsWith(term));
+  return onlyMatch(named.length > 0 ? named : all.filter(({ id }) => term !== "" && id.startsWith(term)), kind, term);
+}
+
+/** @throws {EngineError} `not-found`, or `invalid` if several objects have matched the term. */
+export function onlyMatch<T>(found: readonly T[], kind: Kind, term: string): T {
   const [first, second] = found;
   if (first === undefined) throw new EngineError("not-found", `${kind} ${term} not found`);
   if (second !== undefined) {

@@ -22,7 +22,7 @@ const consistencies: Readonly<Record<Mount_Consistency, string>> = {
   [Mount_Consistency.CACHED]: "cached",
   [Mount_Consistency.DELEGATED]: "delegated",
 };
-const propagations: Readonly<Record<Mount_BindOptions_Propagation, string>> = {
+export const propagations: Readonly<Record<Mount_BindOptions_Propagation, string>> = {
   [Mount_BindOptions_Propagation.RPRIVATE]: "rprivate",
   [Mount_BindOptions_Propagation.PRIVATE]: "private",
   [Mount_BindOptions_Propagation.RSHARED]: "rshared",

@@ -12,16 +12,10 @@ import {
   Mount_VolumeOptionsSchema,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { contentOf } from "../../shared/state/content-mounts.ts";
+import { propagations } from "./mount-json.ts";
 
-const propagations: Readonly<Record<Mount_BindOptions_Propagation, string>> = {
-  // This is the default, so the engine chooses.
-  [Mount_BindOptions_Propagation.RPRIVATE]: "",
-  [Mount_BindOptions_Propagation.PRIVATE]: "private",
-  [Mount_BindOptions_Propagation.RSHARED]: "rshared",
-  [Mount_BindOptions_Propagation.SHARED]: "shared",
-  [Mount_BindOptions_Propagation.RSLAVE]: "rslave",
-  [Mount_BindOptions_Propagation.SLAVE]: "slave",
-};
+// This is the default, so the engine chooses.
+const givenPropagations: typeof propagations = { ...propagations, [Mount_BindOptions_Propagation.RPRIVATE]: "" };
 
 const bare = { propagation: "", createSource: false, noCopy: false, mode: "" } as const;
 
@@ -76,7 +70,7 @@ function bindMount({ source, target, readonly, bindOptions: options, volumeOptio
     source,
     target,
     readonly,
-    propagation: propagations[options?.propagation ?? Mount_BindOptions_Propagation.RPRIVATE] ?? "",
+    propagation: givenPropagations[options?.propagation ?? Mount_BindOptions_Propagation.RPRIVATE] ?? "",
     createSource: options?.createmountpoint ?? false,
     ...(options?.nonrecursive === true ? { nonRecursive: true } : {}),
     ...(options?.readonlynonrecursive === true ? { readonlyDepth: "top" as const } : {}),
