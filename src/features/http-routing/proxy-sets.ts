@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { parseJson } from "../../lib/base/json.ts";
 import { getOwn } from "../../lib/base/records.ts";
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../lib/wire/gen/swarm_specs_pb.ts";
@@ -81,11 +82,8 @@ function withLabel(spec: ServiceSpec, name: string, text: string): ServiceSpec {
 
 /** A damaged label serves nothing, and the fault of each router says what to do. */
 function servedOf(spec: ServiceSpec | undefined): Served {
-  try {
-    return servedMessage.parse(JSON.parse(getOwn(spec?.annotations?.labels, servedLabel) ?? "{}"));
-  } catch {
-    return {};
-  }
+  const text = getOwn(spec?.annotations?.labels, servedLabel) ?? "{}";
+  return servedMessage.safeParse(parseJson(text)).data ?? {};
 }
 
 /** A specification never changes in place, and the view caches its work for all services. */

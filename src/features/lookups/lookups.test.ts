@@ -14,7 +14,8 @@ import { NodeSchema, ServiceSchema, TaskSchema } from "../../lib/wire/gen/swarm_
 import { NodeStatus_State, NodeStatusSchema, TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
 import { withAskNodes } from "../../swarm/shared/calls/testing.ts";
 import { type Channel, channelTo, nodeClient, provide, type Swarm } from "../../swarm/shared/mod.ts";
-import { type FollowReport, followLookups, lookupHandlers, readFailedLookups } from "./mod.ts";
+import { type FollowReport, followLookups, readFailedLookups } from "./mod.ts";
+import { lookupHandlers } from "./node-calls.ts";
 
 type Control = ReturnType<Swarm["control"]>;
 

@@ -4,4 +4,3 @@
  */
 export { type FailureReport, readFailedLookups } from "./failures.ts";
 export { type FollowReport, followLookups } from "./follow.ts";
-export { lookupHandlers } from "./node-calls.ts";

@@ -3,12 +3,8 @@ import { createPrivateKey } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { httpRoutingFeature } from "../../features/http-routing/api/feature.ts";
-import {
-  accountSecretName,
-  parseAccountLabels,
-  settingsOfProxy,
-  thumbprintOf,
-} from "../../features/http-routing/mod.ts";
+import { accountSecretName, parseAccountLabels, settingsOfProxy } from "../../features/http-routing/mod.ts";
+import { thumbprintOf } from "../../features/http-routing/orders/account-key.ts";
 import { EngineError } from "../../lib/base/errors.ts";
 import { makeCertificate } from "../../lib/base/testing-certificate.ts";
 import { needsProgram } from "../../lib/base/testing-programs.ts";

@@ -7,4 +7,3 @@
 export type { Report } from "./deps.ts";
 export { type Inventory, readInventory } from "./read-inventory.ts";
 export { Repository } from "./repository.ts";
-export { Restic } from "./restic.ts";

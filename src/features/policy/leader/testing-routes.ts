@@ -12,8 +12,6 @@ import {
   describeRouteOpening,
   findOpenings,
   proxyService,
-  ReceivedRoutes,
-  RoutePublisher,
   readAllAccess,
   routeTable,
   withRules,
@@ -25,6 +23,8 @@ import {
   routingState,
   servicesAt,
 } from "../../http-routing/protection/route-openings.ts";
+import { ReceivedRoutes } from "../../http-routing/received-routes.ts";
+import { RoutePublisher } from "../../http-routing/route-publisher.ts";
 import { httpRoutingSwarmHooks } from "../../http-routing/swarm-hooks.ts";
 import { policySwarmHooks } from "../swarm-hooks.ts";
 

@@ -2,12 +2,9 @@
 // certificates.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  defaultSettings,
-  httpRoutingSwarmHooks,
-  proxyService,
-  ReceivedRoutes,
-} from "../../../../src/features/http-routing/mod.ts";
+import { defaultSettings, proxyService } from "../../../../src/features/http-routing/mod.ts";
+import { ReceivedRoutes } from "../../../../src/features/http-routing/received-routes.ts";
+import { httpRoutingSwarmHooks } from "../../../../src/features/http-routing/swarm-hooks.ts";
 import { silentLog } from "../../../../src/lib/base/log.ts";
 import { eventually } from "../../../../src/lib/base/testing-eventually.ts";
 import type { NodeSpec } from "../../../../src/lib/wire/gen/swarm_specs_pb.ts";

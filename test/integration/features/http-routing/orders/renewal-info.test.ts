@@ -3,15 +3,11 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
 import { hasNoHaproxy, isListening, startTestProxy } from "../../../../../src/features/http-routing/haproxy/testing.ts";
-import {
-  newAccountKey,
-  orderCertificate,
-  readRenewalWindows,
-  routeTable,
-  thumbprintOf,
-} from "../../../../../src/features/http-routing/mod.ts";
+import { routeTable } from "../../../../../src/features/http-routing/mod.ts";
+import { newAccountKey, thumbprintOf } from "../../../../../src/features/http-routing/orders/account-key.ts";
 import { AcmeClient } from "../../../../../src/features/http-routing/orders/acme.ts";
-import { renewalId } from "../../../../../src/features/http-routing/orders/renewal-info.ts";
+import { orderCertificate } from "../../../../../src/features/http-routing/orders/authority.ts";
+import { readRenewalWindows, renewalId } from "../../../../../src/features/http-routing/orders/renewal-info.ts";
 import { hasNoPebble, startTestAuthority } from "../../../../../src/features/http-routing/orders/testing.ts";
 import { home } from "../../../../../src/lib/base/installation.ts";
 import { Secret } from "../../../../../src/lib/base/secret.ts";
