@@ -3,8 +3,8 @@ import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { programPath } from "../base/installation.ts";
 import type { Log } from "../base/log.ts";
-import { conflictOn } from "./fake.ts";
-import { type Change, type Entry, keyOf, type Store, type StoreEvent } from "./store.ts";
+import { conflictOn, EntriesInMemory } from "./entries.ts";
+import type { Change, Entry, Store } from "./store.ts";
 import { WriteTimes } from "./write-times.ts";
 
 /** A request to the worker: one transaction for all commits that waited during the last sync. */
@@ -86,20 +86,15 @@ async function untilOpen(
   return new SqliteStore(worker, first.entries, first.revision, log);
 }
 
-class SqliteStore implements DiskStore {
+/** An entry is shown when it is on disk. */
+class SqliteStore extends EntriesInMemory implements DiskStore {
   /** The thread, or a channel to that of another store. */
   readonly #worker: Pick<Worker, "postMessage">;
   /** Resolves when the thread or the channel has ended. */
   readonly #ended: Promise<void>;
   readonly #log: Log;
-  /** The entries that are on disk. */
-  readonly #entries: Map<string, Entry>;
   /** For keys with queued writes: the revision that the key will have after them; 0 for deleted keys. */
   readonly #ahead = new Map<string, number>();
-  readonly #watchers = new Set<{
-    readonly prefix: string;
-    readonly listener: (events: readonly StoreEvent[]) => void;
-  }>();
   readonly #times = new WriteTimes();
   #queue: Pending[] = [];
   #writing: readonly Pending[] = [];
@@ -111,9 +106,9 @@ class SqliteStore implements DiskStore {
   #idle: (() => void) | undefined;
 
   constructor(worker: Worker | MessagePort, entries: readonly Entry[], revision: number, log: Log) {
+    super(entries);
     this.#worker = worker;
     this.#log = log;
-    this.#entries = new Map(entries.map((entry) => [entry.key, entry]));
     this.#revision = revision;
     worker.on("message", (reply: WorkerReply) => this.#onReply(reply));
     worker.on("error", (error) => this.#fail(messageOf(error)));
@@ -123,20 +118,10 @@ class SqliteStore implements DiskStore {
     });
   }
 
-  async get(key: string): Promise<Entry | undefined> {
-    return this.#entries.get(key);
-  }
-
-  async list(prefix: string): Promise<readonly Entry[]> {
-    const found: Entry[] = [];
-    for (const entry of this.#entries.values()) if (entry.key.startsWith(prefix)) found.push(entry);
-    return found.sort((a, b) => (a.key < b.key ? -1 : 1));
-  }
-
   commit(changes: readonly Change[]): Promise<number> {
     if (this.#closed) return Promise.reject(new EngineError("unavailable", "cannot write: the store is closed"));
     for (const change of changes) {
-      const found = this.#ahead.get(change.key) ?? this.#entries.get(change.key)?.revision ?? 0;
+      const found = this.#ahead.get(change.key) ?? this.revisionOf(change.key);
       if (change.ifRevision !== undefined && change.ifRevision !== found) {
         return Promise.reject(conflictOn(change.key, change.ifRevision, found));
       }
@@ -157,12 +142,6 @@ class SqliteStore implements DiskStore {
     this.#scrubs.set(this.#scrub, done);
     this.#worker.postMessage({ scrub: this.#scrub } satisfies ScrubRequest);
     return done.promise;
-  }
-
-  watch(prefix: string, listener: (events: readonly StoreEvent[]) => void): Disposable {
-    const watcher = { prefix, listener };
-    this.#watchers.add(watcher);
-    return { [Symbol.dispose]: () => this.#watchers.delete(watcher) };
   }
 
   openBeside(path: string): Promise<DiskStore> {
@@ -213,9 +192,9 @@ class SqliteStore implements DiskStore {
       this.#idle?.();
     }
     for (const pending of done) {
-      const events = pending.changes.map((change) => this.#show(change, pending.revision));
+      const events = pending.changes.map((change) => this.show(change, pending.revision));
       pending.resolve(pending.revision);
-      this.#notify(events);
+      this.notify(events);
     }
   }
 
@@ -224,23 +203,6 @@ class SqliteStore implements DiskStore {
     this.#scrubs.delete(scrub);
     if (failure === undefined) done?.resolve();
     else done?.reject(new EngineError("unavailable", `cannot scrub the store: ${failure}`));
-  }
-
-  #show(change: Change, revision: number): StoreEvent {
-    if (change.kind === "delete") {
-      this.#entries.delete(change.key);
-      return { kind: "delete", key: change.key, revision };
-    }
-    const entry = { key: change.key, value: change.value, revision };
-    this.#entries.set(change.key, entry);
-    return { kind: "put", entry };
-  }
-
-  #notify(events: readonly StoreEvent[]): void {
-    for (const { prefix, listener } of [...this.#watchers]) {
-      const mine = events.filter((event) => keyOf(event).startsWith(prefix));
-      if (mine.length > 0) listener(mine);
-    }
   }
 
   /**
