@@ -1,6 +1,5 @@
 import { type IpAddress, type MacAddress, parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import type { SourceGuard } from "../firewall/source-guard.ts";
-
 import {
   type Endpoint,
   type EndpointRequest,
