@@ -45,15 +45,16 @@ test("a take-over is killed at each stage, and then finished", async (t) => {
     await checkWhole(host, "Weft");
     await host.ok("weft take-over --finish && find /var/lib/docker -mindepth 1 -delete");
     assert.match((await host.run("weft take-over --back")).stderr, /cannot go back to Docker/);
-    await host.ok("docker restart -t 1 web always; docker save toolbox | docker load; docker run --rm toolbox true");
+    await host.ok("docker restart -t 1 web always && docker run --rm toolbox true");
     await checkWhole(host, "Weft");
   });
 
+  // The image is saved only now, because later saves take the archives that the first one has made from the layers.
   await t.test("after finishing, the data root can be moved with the layers that were Docker's", async () => {
     await host.ok(
       "weft down --all; mv /var/lib/weft /var/lib/moved; weft up --data-root /var/lib/moved -H unix:///var/run/docker.sock",
     );
-    await host.ok("docker start web; docker save toolbox | docker load; docker ps --size");
+    await host.ok("docker start web && docker save toolbox | docker load && docker ps --size");
     await checkWhole(host, "Weft");
   });
 });
