@@ -14,9 +14,11 @@ import {
   plainUdpSize,
   type Query,
   rcode,
+  relayedQuery,
   resolvedAddresses,
   responseCode,
   unanswerable,
+  withRelayedOptions,
 } from "../../../lib/wire/dns/mod.ts";
 import {
   type DatagramServer,
@@ -347,16 +349,16 @@ class Resolver implements DnsServer {
       const name = query.name ?? "?";
       if (filter?.mayForward(name) === false) return encodeEmpty(query, rcode.nameError);
       const scope = this.#cacheScope(client.transport);
-      const answer = await this.#ask(query, client, askStub);
-      if (answer === "failed" || answer === "unreachable") return encodeEmpty(query, rcode.serverFailure);
-      if (answer === "busy") return this.#refuseBusy(query);
+      const outcome = await this.#ask(query, client, askStub);
+      if (outcome === "failed" || outcome === "unreachable") return encodeEmpty(query, rcode.serverFailure);
+      if (outcome === "busy") return this.#refuseBusy(query);
+      const answer = withRelayedOptions(query, outcome);
       const stored = scope && this.#deps.cache?.store(scope, query, answer);
       if (filter !== undefined) {
         const addresses = stored ?? resolvedAddresses(query, answer);
         if (addresses !== undefined) await filter.learn(name, addresses);
       }
-      // The answer is passed on whole: the upstream knows how much the client accepts, because it got the client's own
-      // query.
+      // The answer is not cut: the upstream knows from the query how much the client accepts.
       return answer;
     } catch (error) {
       this.#deps.log.error("cannot forward a query", { name: query.name, error });
@@ -378,9 +380,10 @@ class Resolver implements DnsServer {
   }
 }
 
+/** The query without the EDNS options that end here, so that neither the cache nor an upstream sees them. */
 function tryDecode(bytes: Uint8Array): Query | undefined {
   try {
-    return decodeQuery(bytes);
+    return relayedQuery(decodeQuery(bytes));
   } catch (error) {
     if (error instanceof DecodeError) return undefined;
     throw error;

@@ -23,8 +23,8 @@ export interface AddressAnswer {
 }
 
 /**
- * Whether this is a recursive query for addresses without EDNS options or a signature. A cookie, for example, makes an
- * answer valid for one query only.
+ * Whether this is a recursive query for addresses without EDNS options or a signature. A client's subnet, for example,
+ * makes an answer valid only there.
  */
 export function isPlainAddressQuery({ bytes, type, isInternet, questionEnd, ednsSize }: Query): boolean {
   const isRecursive = ((bytes[2] ?? 0) & 0x01) !== 0;

@@ -23,7 +23,17 @@ const maxLabelSize = 63;
 /** A query has few records besides OPT and a signature. A query with more is refused instead of parsed. */
 const maxQueryRecords = 16;
 
-export const recordType = { A: 1, CNAME: 5, PTR: 12, MX: 15, AAAA: 28, SRV: 33, OPT: 41 } as const;
+export const recordType = {
+  A: 1,
+  CNAME: 5,
+  PTR: 12,
+  MX: 15,
+  SIG: 24,
+  AAAA: 28,
+  SRV: 33,
+  OPT: 41,
+  TSIG: 250,
+} as const;
 export const rcode = {
   noError: 0,
   formatError: 1,

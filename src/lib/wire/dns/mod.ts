@@ -5,6 +5,7 @@
 export * from "./address-answer.ts";
 export * from "./alias.ts";
 export * from "./codec.ts";
+export * from "./edns.ts";
 export * from "./presentation.ts";
 export * from "./question.ts";
 export * from "./resolved-addresses.ts";
