@@ -29,11 +29,20 @@ export function parseResolvConf(text: string): ResolvConf {
       const [text = "", zone] = (rest[0] ?? "").split("%");
       const address = tryParseIp(text);
       if (address !== undefined) nameservers.push({ address, ...(zone !== undefined && { zone }) });
-    } else if (keyword === "search" || keyword === "domain") search = rest;
+    } else if (keyword === "search" || keyword === "domain") search = withoutRoot(rest);
     else if (keyword === "options") options = [...options, ...rest];
     else others.push(line.trim());
   }
   return { nameservers, search, options, others };
+}
+
+/** systemd-resolved writes `search .` for "none". With that domain, older C libraries resolve no name at all. */
+export function withoutRoot(domains: readonly string[]): readonly string[] {
+  return domains.filter((domain) => domain !== ".");
+}
+
+export function hasRootDomain(text: string): boolean {
+  return /^[ \t]*(search|domain)[ \t](.*[ \t])?\.(\s|$)/m.test(text);
 }
 
 /** The host's name servers. Those behind systemd-resolved stand for its stub. */

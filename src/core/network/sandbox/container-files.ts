@@ -5,6 +5,7 @@ import type { Kernel } from "../../kernel/mod.ts";
 import type { Upstream } from "../dns/dns.ts";
 import {
   type HostResolvConf,
+  hasRootDomain,
   hostResolvConfPath,
   parseResolvConf,
   readHostResolvConf,
@@ -108,7 +109,7 @@ type ResolvSource = Pick<ResolvInput, "host" | "hostPath">;
 /** The resolver asks from the host, and so reaches systemd-resolved's stub. */
 function sourceForResolver({ own, uplinks = own }: HostResolvConf): ResolvSource {
   // systemd's static file for the stub lacks the search domains.
-  const search = own.search.some((domain) => domain !== ".") ? own.search : uplinks.search;
+  const search = own.search.length > 0 ? own.search : uplinks.search;
   return { host: { ...own, search }, hostPath: hostResolvConfPath };
 }
 
@@ -141,12 +142,13 @@ function hostModeFiles(options: {
   const resolvConf = readOrUndefined(hostResolvConfPath) ?? "";
   const overrides = over(request.dns, options.daemonDns);
   const isOverridden = [overrides.servers, overrides.search, overrides.options].some((list) => list.length > 0);
+  const isRewritten = isOverridden || hasRootDomain(resolvConf);
   const extra = request.extraHosts.flatMap((text) => extraHostLines(text, hostGateways)).map((line) => `${line}\n`);
   return {
     // The first line with a name wins.
     hosts: `${extra.join("")}${hosts ?? ""}`,
     hostname: `${request.hostname === "" ? systemHostname() : request.hostname}\n`,
-    resolvConf: isOverridden
+    resolvConf: isRewritten
       ? hostResolvConf({ host: parseResolvConf(resolvConf), hostPath: hostResolvConfPath, overrides })
       : resolvConf,
     upstreams: () => [],

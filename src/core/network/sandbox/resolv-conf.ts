@@ -1,6 +1,6 @@
 import { familyOf, type IpAddress, isLoopback } from "../../../lib/base/ip.ts";
 import { localDomain, maxUpstreams } from "../dns/dns.ts";
-import type { NameServer, ResolvConf } from "../dns/host-resolv-conf.ts";
+import { type NameServer, type ResolvConf, withoutRoot } from "../dns/host-resolv-conf.ts";
 import type { DnsOptions } from "../model/model.ts";
 
 interface ResolvPlan {
@@ -131,7 +131,7 @@ export function hostResolvConf(input: Omit<ResolvInput, "hasIpv6">): string {
 function merge(input: Omit<ResolvInput, "hasIpv6">): ResolvConf {
   const { host, overrides } = input;
   // `--dns-search .` means that there are no search domains.
-  const search = overrides.search.length > 0 ? overrides.search.filter((domain) => domain !== ".") : host.search;
+  const search = overrides.search.length > 0 ? withoutRoot(overrides.search) : host.search;
   return {
     nameservers: overrides.servers.length > 0 ? overrides.servers.map((address) => ({ address })) : host.nameservers,
     search,

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parseCidr, parseIp } from "../../../lib/base/ip.ts";
-import { parseResolvConf } from "../dns/host-resolv-conf.ts";
+import { hasRootDomain, parseResolvConf } from "../dns/host-resolv-conf.ts";
 import { testEndpoint, testNetwork, testRequest } from "../testing/records.ts";
 import { writeUnlessEdited } from "./files.ts";
 import { gatewayEndpoint, gatewayEndpointName, gatewayOrder } from "./gateway.ts";
@@ -79,6 +79,26 @@ test("hostResolvConf() changes what was requested, and keeps servers that only t
     "nameserver 10.0.0.5",
     "options ndots:3",
   ]);
+});
+
+test("the root is no search domain in any container's file", () => {
+  const cases = [
+    ["search .", undefined],
+    ["domain .", undefined],
+    [" search\t.\r", undefined],
+    ["search old.test\nsearch .", undefined],
+    ["search . a.test", "a.test"],
+    ["search a.test. . b.test", "a.test. b.test"],
+  ] as const;
+  for (const [lines, expected] of cases) {
+    const text = `nameserver 192.0.2.53\n${lines}\n`;
+    const input = { host: parseResolvConf(text), hostPath: "/etc/resolv.conf", overrides: noDns, hasIpv6: false };
+    for (const file of [embeddedResolvConf(input).text, plainResolvConf(input).text, hostResolvConf(input)]) {
+      assert.equal(/^(?:search|domain)\b ?(.*)$/m.exec(file)?.[1], expected, lines);
+    }
+    assert.ok(hasRootDomain(text), lines);
+  }
+  assert.ok(!hasRootDomain("# search .\nsearch a.test.\n"));
 });
 
 test("remotePorts() gives a plugin every exposed port once", () => {

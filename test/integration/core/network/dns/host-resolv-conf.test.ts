@@ -148,6 +148,9 @@ test("containers and the host's resolv.conf", async (t) => {
       assert.equal(await resolved("db", "bogus.test."), undefined, "the uplinks do not overrule a failure");
       await resolves("onhost", "peer.vpn", "198.51.100.53");
       await resolves("plain", "wiki.test", "198.51.100.1");
+      for (const container of ["db", "onhost", "plain"]) {
+        assert.doesNotMatch(await lab.ok(1, "exec", container, "cat", "/etc/resolv.conf"), /^search \.$/m, container);
+      }
 
       server.kill();
       await once(server, "exit");
