@@ -73,6 +73,8 @@ export interface DnsServerOptions {
   readonly names: NameView;
   /** Set for a WireGuard peer: the address whose port 53 is served, and the only zone with local names. */
   readonly peer?: { readonly address: IpAddress; readonly zone: Zone };
+  /** Whether the address is in a subnet of ours, so that no upstream is asked for its name. */
+  readonly ownsAddress?: (address: IpAddress) => boolean;
   /** Called for every forwarded query. */
   upstreams(): readonly Upstream[];
   /** Cached answers are used for as long as this returns the same object. Undefined: every query is forwarded. */

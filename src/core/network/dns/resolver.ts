@@ -1,4 +1,4 @@
-import type { IpFamily } from "../../../lib/base/ip.ts";
+import type { IpAddress, IpFamily } from "../../../lib/base/ip.ts";
 import type { Random } from "../../../lib/base/random.ts";
 import {
   addressOfReverseName,
@@ -7,6 +7,7 @@ import {
   encodePointer,
   encodeServices,
   type Query,
+  type Rcode,
   rcode,
   recordType,
 } from "../../../lib/wire/dns/mod.ts";
@@ -20,7 +21,8 @@ export interface ResolverOptions {
   readonly names: NameView;
   readonly searchesFirst: boolean;
   /** False while names may still be missing after a restart. */
-  readonly mayDeny: boolean;
+  readonly mayDeny: () => boolean;
+  readonly ownsAddress?: ((address: IpAddress) => boolean) | undefined;
   /** If set, only names in this zone are local. */
   readonly zone?: Zone | undefined;
   readonly random: Random;
@@ -30,18 +32,32 @@ export interface ResolverOptions {
 export function answerLocally(query: Query, limitBytes: number, options: ResolverOptions): Uint8Array | undefined {
   const { name } = query;
   if (name === undefined || name === "" || !query.isInternet) return undefined;
-  const { zone } = options;
-  if (!options.searchesFirst && zone === undefined) return answerKnown(query, name, limitBytes, options);
-  const domain = zone?.name ?? localDomain;
-  const isLocal = name.toLowerCase().endsWith(`.${domain}`);
-  if (!isLocal && zone !== undefined) return undefined;
-  const short = isLocal ? name.slice(0, -domain.length - 1) : name;
+  const { zone, searchesFirst } = options;
+  const domain = zone?.name ?? (searchesFirst ? localDomain : undefined);
+  const isInDomain = domain !== undefined && name.endsWith(`.${domain}`);
+  if (!isInDomain && zone !== undefined) return undefined;
+
+  const short = isInDomain ? name.slice(0, -domain.length - 1) : name;
   const answer = answerKnown(query, short, limitBytes, options);
-  if (answer !== undefined || !options.mayDeny) return answer;
-  if (isLocal) return encodeEmpty(query, isKnown(short, options) ? rcode.noError : rcode.nameError);
+  if (answer !== undefined || !options.mayDeny()) return answer;
+
+  const code = isInDomain ? codeInDomain(short, options) : codeOfOtherName(query, name, options);
+  return code === undefined ? undefined : encodeEmpty(query, code);
+}
+
+function codeInDomain(name: string, options: ResolverOptions): Rcode {
+  return isKnown(name, options) ? rcode.noError : rcode.nameError;
+}
+
+/** Undefined if upstreams may know the name. */
+function codeOfOtherName({ type }: Query, name: string, options: ResolverOptions): Rcode | undefined {
+  const address = addressOfReverseName(name);
+  if (address !== undefined && options.ownsAddress?.(address)) {
+    return options.names.reverse(address) === undefined ? rcode.nameError : rcode.noError;
+  }
   // compat: such a client has tried its search domains, and no upstream knows a name without a dot.
-  const isAddress = query.type === recordType.A || query.type === recordType.AAAA;
-  return isAddress && !name.includes(".") ? encodeEmpty(query, rcode.noError) : undefined;
+  const isAddress = type === recordType.A || type === recordType.AAAA;
+  return options.searchesFirst && isAddress && !name.includes(".") ? rcode.noError : undefined;
 }
 
 function isKnown(name: string, { names }: ResolverOptions): boolean {

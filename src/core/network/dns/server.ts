@@ -330,10 +330,15 @@ class Resolver implements DnsServer {
 
   /** Answers from the local names. While names may be missing, no name is denied. */
   #answerLocally(query: Query, limit: number, { hasWaited } = { hasWaited: false }): Uint8Array | undefined {
-    const { names, peer } = this.#options;
-    const searchesFirst = this.#options.searchesFirst();
-    const mayDeny = (searchesFirst || peer !== undefined) && (hasWaited || names.whenLearnt() === undefined);
-    return answerLocally(query, limit, { names, searchesFirst, mayDeny, zone: peer?.zone, random: this.#deps.random });
+    const { names, peer, ownsAddress } = this.#options;
+    return answerLocally(query, limit, {
+      names,
+      ownsAddress,
+      searchesFirst: this.#options.searchesFirst(),
+      mayDeny: () => hasWaited || names.whenLearnt() === undefined,
+      zone: peer?.zone,
+      random: this.#deps.random,
+    });
   }
 
   async #queryUpstreams(query: Query, client: Client, askStub = askResolved): Promise<Uint8Array> {

@@ -12,6 +12,7 @@ import { hasNotedResolver, noteResolver } from "./files.ts";
 import { type Attached, gatewayOrder } from "./gateway.ts";
 import { attachedOf, type LiveSandbox } from "./live-sandbox.ts";
 import { bringsResolver, isOnlyOnIngress, linksOf, nameOrder } from "./names.ts";
+import { isInOwnSubnet } from "./own-subnets.ts";
 
 export interface SandboxResolverDeps {
   readonly catalogue: Catalogue;
@@ -61,6 +62,10 @@ export async function openResolver(deps: SandboxResolverDeps, live: LiveSandbox,
           stack: stackOf(endpoint.owner, deps),
         })),
       ),
+      ownsAddress: (address) => {
+        const joined = attachedOf(live, catalogue).map(({ network }) => network);
+        return isInOwnSubnet(address, { onHost: catalogue.networks(), joined });
+      },
       upstreams: () => {
         if (asksDirectly()) return live.directUpstreams;
         return policy.calls.isFiltered(live.id) ? upstreamsUnderPolicy(deps, live) : live.upstreams;

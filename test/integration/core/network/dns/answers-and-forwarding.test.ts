@@ -133,6 +133,7 @@ async function table({ namespace, docker, ok }: Engine, advertise: string): Prom
 /** Answers that differ on purpose, with the reason. */
 const tolerated: Readonly<Record<string, string>> = {
   "PTR of the VIP: passed on": "programs that look up who they talk to would wait for an upstream that cannot know",
+  "PTR 200.0.88.10.in-addr.arpa: passed on": "no upstream can know an address in a subnet of ours",
 };
 
 test("names are answered as dockerd 28 answers them", { timeout: 1_800_000 }, async (t) => {
