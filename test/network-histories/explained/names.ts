@@ -1,4 +1,5 @@
 // Differences in DNS, and in the files that have names.
+import { outsideName } from "../layout.ts";
 import type { View } from "../look.ts";
 import { holdersOn, type Lookup, networkWithAnswer } from "../name-holders.ts";
 import { type Container, hasSandbox, type Scene } from "../scene.ts";
@@ -48,6 +49,13 @@ export const nameRules: readonly Rule[] = [
     when: (difference, { theirs }) =>
       callerIn(theirs, difference)?.host === 2 && (isAnswerOfANetwork(difference, theirs) || isOwnersName(difference)),
     remedy: "remove the container",
+  },
+  {
+    why: "dockerd forwards the names of stopped containers and of services without tasks, which fails on an internal network",
+    key: /^name /,
+    ours: /^NXDOMAIN$/,
+    theirs: /^SERVFAIL$/,
+    when: ({ key }, { ours }) => ours.facts.get(`name ${callerOf({ key })} asks ${outsideName} A`) === "SERVFAIL",
   },
   {
     why: "after a rename, dockerd lists DNS names for networks that have none",

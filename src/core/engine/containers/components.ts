@@ -101,6 +101,7 @@ function declareToNetworks(networks: ContainerNetworks, record: ContainerRecord)
   networks.declare({
     containerId: id,
     containerName: name,
+    hostname: record.hostname,
     endpoints: spec.endpoints,
     labels: userLabelsOf(record),
     sandboxId,

@@ -11,13 +11,26 @@ import type { TrafficState } from "../model/task-traffic.ts";
  */
 export const localDomain = "weft.internal";
 
+/** Whether the name looks like that of a container or service: it has no dot, other than after `tasks`. */
+export function isLocalName(name: string): boolean {
+  return !name.replace(/^tasks\./, "").includes(".");
+}
+
+/**
+ * How much of a name belongs to the caller's networks. One such as `db` does as a `whole`. An alias such as
+ * `example.com` stands only for that domain's `addresses`: its mail and certificates still need the other records.
+ */
+export type Claim = "whole" | "addresses";
+
 /** The names that one sandbox can resolve. Synchronous and fast, because every query uses it. */
 export interface NameView {
-  /** `undefined`: not our name, so forward it. An empty list: our name, but without an address of this family. */
+  /** Undefined if the name is not ours. It may be ours without an address, as that of a stopped container. */
+  claimOf(name: string): Claim | undefined;
+  /** `undefined`: the name has no address here. An empty list: it has some, but none of this family. */
   lookup(name: string, family: IpFamily): readonly IpAddress[] | undefined;
   /**
-   * The tasks of a service with their port. `port` is a name or a number. `undefined`: not our service, so forward
-   * it. An empty list: no such port or task.
+   * The tasks of a service with their port. `port` is a name or a number. `undefined`: no service with tasks has
+   * the name. An empty list: no such port or task.
    */
   lookupPort(service: string, port: string, protocol: string): readonly ServiceTarget[] | undefined;
   /** `<name>.<network>`, or a task's host name if its service asks for that. Undefined: not our address. */
@@ -82,6 +95,8 @@ export interface DnsServerOptions {
   readonly filter?: QueryFilter;
   /** Whether the user or the host has set `ndots` above 0, so that clients try their search domains first. */
   searchesFirst(): boolean;
+  /** The domains that clients append to a name for which they have got no record. */
+  searchDomains?(): readonly string[];
   /** The search domains that the resolver tries itself for an unknown name without a dot. */
   fallbackDomains?(): readonly string[];
   /**
@@ -109,6 +124,8 @@ export interface NameTable {
   set(networkId: string, endpointId: string, record: NameRecord): void;
   /** Sets the names that a service has whether or not it has tasks. `delete` takes the service's id. */
   declare(networkId: string, serviceId: string, service: DeclaredService): void;
+  /** Keeps a container's names from being forwarded while it does not run. `network` is a name or an id. */
+  reserve(network: string, names: readonly string[]): Disposable;
   delete(networkId: string, endpointId: string): void;
   deleteNetwork(networkId: string): void;
   /** Begins a time in which names may be missing, in one network or in all. It ends when the result is disposed. */

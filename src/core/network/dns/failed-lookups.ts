@@ -13,9 +13,10 @@ import {
   statusText,
 } from "../../../lib/wire/dns/mod.ts";
 import { amountField, wordField } from "../../../lib/wire/json/fields.ts";
-import { localDomain, type QueryingTask } from "./dns.ts";
+import { isLocalName, localDomain, type QueryingTask } from "./dns.ts";
 import { FrequentNames } from "./frequent-names.ts";
 import type { NameRecord } from "./name-record.ts";
+import { suffixOf } from "./search-steps.ts";
 
 /** A name for which a service's tasks on this host have got no address, always or sometimes. */
 export const hostFailureSchema = z.object({
@@ -140,16 +141,11 @@ export class FailedLookups {
   }
 }
 
-/** Whether the name looks like that of a container or service: it has no dot, other than after `tasks`. */
-export function isLocalName(name: string): boolean {
-  return !name.replace(/^tasks\./, "").includes(".");
-}
-
 function withoutSearchDomain(name: string, task: QueryingTask): string {
   if (!name.includes(".")) return name;
 
   for (const domain of [localDomain, ...task.searchDomains]) {
-    const suffix = `.${domain.toLowerCase().replace(/\.$/, "")}`;
+    const suffix = suffixOf(domain);
     if (name.endsWith(suffix)) return name.slice(0, -suffix.length);
   }
   return name;

@@ -3,8 +3,9 @@ import { Condition } from "../../../lib/base/condition.ts";
 import type { IpAddress, IpFamily } from "../../../lib/base/ip.ts";
 import type { ServiceTarget } from "../../../lib/wire/dns/mod.ts";
 import type { ServicePort } from "../model/model.ts";
-import type { NameRecord, NameTable, NameView } from "./dns.ts";
+import { type Claim, isLocalName, type NameRecord, type NameTable, type NameView } from "./dns.ts";
 import { canonicalNameOf, hostNameOf, NetworkNames } from "./network-names.ts";
+import { ReservedNames } from "./reserved-names.ts";
 
 type Networks = Parameters<NameTable["view"]>[0];
 
@@ -12,7 +13,9 @@ export function openNameTable(): NameTable {
   const networks = new Map<string, NetworkNames>();
   /** The place in the table of each starting task's record, by endpoint. */
   const starting = new Map<string, string>();
+  const reserved = new ReservedNames();
   const remove = (networkId: string, endpointId: string) => {
+    reserved.delete(networkId, endpointId);
     const endpoint = `${networkId} ${endpointId}`;
     const scope = starting.get(endpoint) ?? networkId;
     starting.delete(endpoint);
@@ -30,22 +33,26 @@ export function openNameTable(): NameTable {
       const scope = isStarting ? startingScope(networkId, record.service.id) : networkId;
       if (isStarting) starting.set(endpoint, scope);
       networks.getOrInsertComputed(scope, () => new NetworkNames()).set(endpointId, record);
+      reserved.set(networkId, endpointId, record);
       added.emit();
     },
     declare(networkId, serviceId, service) {
       networks.getOrInsertComputed(networkId, () => new NetworkNames()).declare(serviceId, service);
+      reserved.declare(networkId, serviceId);
       added.emit();
     },
+    reserve: (network, names) => reserved.reserve(network, names),
     delete: remove,
     deleteNetwork(networkId) {
       networks.delete(networkId);
+      reserved.deleteNetwork(networkId);
       for (const endpoint of [...starting.keys()]) {
         const [network, endpointId = ""] = endpoint.split(" ");
         if (network === networkId) remove(networkId, endpointId);
       }
     },
     learning: (networkId) => learning.begin(networkId),
-    view: (visible) => new View(networks, visible, { added, learning }),
+    view: (visible) => new View(networks, visible, { added, learning, reserved }),
   };
 }
 
@@ -93,21 +100,26 @@ class Learning {
   }
 }
 
+/** The parts of a table that all of its views share. */
+interface Shared {
+  readonly added: Hub<void>;
+  readonly learning: Learning;
+  readonly reserved: ReservedNames;
+}
+
 class View implements NameView {
   readonly #table: ReadonlyMap<string, NetworkNames>;
   readonly #networks: Networks;
   readonly #added: Hub<void>;
   readonly #learning: Learning;
+  readonly #reserved: ReservedNames;
 
-  constructor(
-    table: ReadonlyMap<string, NetworkNames>,
-    networks: Networks,
-    { added, learning }: { readonly added: Hub<void>; readonly learning: Learning },
-  ) {
+  constructor(table: ReadonlyMap<string, NetworkNames>, networks: Networks, { added, learning, reserved }: Shared) {
     this.#table = table;
     this.#networks = networks;
     this.#added = added;
     this.#learning = learning;
+    this.#reserved = reserved;
   }
 
   whenLearnt(): Promise<void> | undefined {
@@ -116,6 +128,19 @@ class View implements NameView {
 
   onAdded(listener: () => void): Disposable {
     return this.#added.listen(listener);
+  }
+
+  claimOf(name: string): Claim | undefined {
+    const known = readings(name.toLowerCase(), this.#networks()).filter(({ host, searched }) =>
+      searched.some((network) => this.#knows(network, host)),
+    );
+    if (known.length === 0) return undefined;
+    return known.some(({ host }) => isLocalName(host)) ? "whole" : "addresses";
+  }
+
+  #knows(network: ReturnType<Networks>[number], host: string): boolean {
+    if (this.#table.get(network.id)?.has(host)) return true;
+    return this.#reserved.has(network, host) || linkTarget(network.links, host) !== undefined;
   }
 
   /** Looks a name up. Each reading is tried as a link alias first (reference: network-data-plane 7.3). */

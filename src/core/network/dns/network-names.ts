@@ -143,6 +143,11 @@ export class NetworkNames {
     return this.#records.size === 0 && this.#keys.size === 0;
   }
 
+  /** Whether an endpoint or a declared service has the name, for whichever stack. */
+  has(name: string): boolean {
+    return this.#entries.has(name);
+  }
+
   /** @param stack that of the caller. */
   lookup(name: string, stack: string | undefined): Answer | undefined {
     return this.#entries.get(name)?.answerFor(stack);
@@ -193,6 +198,17 @@ function namesOf(record: NameRecord): readonly EndpointName[] {
     all.push({ name: `tasks.${name}`, addresses, use: taskNames });
   }
   return all;
+}
+
+/** The names that some callers, or all, do not get from this endpoint now. */
+export function withheldNamesOf(record: NameRecord): readonly string[] {
+  const isStarting = record.service?.traffic === "starting";
+  return namesOf(record).flatMap(({ name, use }) => (isStarting || use === "no" ? name : []));
+}
+
+/** A task's name without its id, such as `web.1`. The tasks that replace it have the same. */
+export function slotOf({ names: [name = ""] }: NameRecord): string {
+  return name.replace(/\.[^.]*$/, "");
 }
 
 /** The endpoint's name in answers to reverse and SRV queries; undefined if its own names do not resolve. */

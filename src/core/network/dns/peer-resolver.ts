@@ -54,6 +54,7 @@ export function openPeerResolver(
 function translated(names: NameView, translate: PeerResolverOptions["translate"]): NameView {
   const all = (addresses: readonly IpAddress[]) => addresses.flatMap((address) => translate(address) ?? []);
   return {
+    claimOf: (name) => names.claimOf(name),
     lookup: (name, family) => {
       const addresses = names.lookup(name, family);
       return addresses && all(addresses);

@@ -28,8 +28,22 @@ export interface ResolverOptions {
   readonly random: Random;
 }
 
+export interface LocalAnswer {
+  readonly bytes: Uint8Array;
+  /** Set if the name belongs to the caller's networks: the name without the local domain. */
+  readonly ownName?: string;
+}
+
+/** Records of these types have addresses, or name other hosts in the place of this one. */
+const leadingToHosts: ReadonlySet<number> = new Set([
+  ...[recordType.A, recordType.AAAA, recordType.CNAME, recordType.MX],
+  ...[recordType.SVCB, recordType.HTTPS, recordType.ANY],
+]);
+/** A resolver that validates asks for these at each top-level domain, and a container may be called `app` or `dev`. */
+const ofZones: ReadonlySet<number> = new Set([recordType.NS, recordType.SOA, recordType.DS, recordType.DNSKEY]);
+
 /** The answer from this host's own names; undefined if the query must be forwarded. */
-export function answerLocally(query: Query, limitBytes: number, options: ResolverOptions): Uint8Array | undefined {
+export function answerLocally(query: Query, limitBytes: number, options: ResolverOptions): LocalAnswer | undefined {
   const { name } = query;
   if (name === undefined || name === "" || !query.isInternet) return undefined;
   const { zone, searchesFirst } = options;
@@ -38,15 +52,29 @@ export function answerLocally(query: Query, limitBytes: number, options: Resolve
   if (!isInDomain && zone !== undefined) return undefined;
 
   const short = isInDomain ? name.slice(0, -domain.length - 1) : name;
-  const answer = answerKnown(query, short, limitBytes, options);
-  if (answer !== undefined || !options.mayDeny()) return answer;
+  const bytes = answerKnown(query, short, limitBytes, options);
+  if (bytes !== undefined) return { bytes, ownName: short };
+  if (!options.mayDeny()) return undefined;
 
-  const code = isInDomain ? codeInDomain(short, options) : codeOfOtherName(query, name, options);
-  return code === undefined ? undefined : encodeEmpty(query, code);
+  if (isOurs(query, short, options)) return { bytes: encodeEmpty(query, codeOf(short, options)), ownName: short };
+  const code = isInDomain ? codeOf(short, options) : codeOfOtherName(query, name, options);
+  return code === undefined ? undefined : { bytes: encodeEmpty(query, code) };
 }
 
-function codeInDomain(name: string, options: ResolverOptions): Rcode {
-  return isKnown(name, options) ? rcode.noError : rcode.nameError;
+/** Whether the caller's networks decide about the name's records of this type, although they have none. */
+function isOurs({ type }: Query, name: string, { names }: ResolverOptions): boolean {
+  if (ofZones.has(type)) return false;
+
+  const claim = names.claimOf(name);
+  if (claim !== undefined) return claim === "whole" || leadingToHosts.has(type);
+
+  const service = portQuestionIn(name)?.service;
+  return service !== undefined && names.claimOf(service) === "whole";
+}
+
+/** A name without any address does not exist, because scripts wait until nslookup or dig find it. */
+function codeOf(name: string, options: ResolverOptions): Rcode {
+  return hasAddress(name, options) ? rcode.noError : rcode.nameError;
 }
 
 /** Undefined if upstreams may know the name. */
@@ -60,7 +88,7 @@ function codeOfOtherName({ type }: Query, name: string, options: ResolverOptions
   return options.searchesFirst && isAddress && !name.includes(".") ? rcode.noError : undefined;
 }
 
-function isKnown(name: string, { names }: ResolverOptions): boolean {
+function hasAddress(name: string, { names }: ResolverOptions): boolean {
   return (names.lookup(name, 4) ?? names.lookup(name, 6)) !== undefined;
 }
 
@@ -77,16 +105,22 @@ function answerKnown(query: Query, name: string, limitBytes: number, options: Re
       return target === undefined ? undefined : encodePointer(query, { target, ttlSeconds }, limitBytes);
     }
     case recordType.MX:
-      return isKnown(name, options) ? encodeEmpty(query, rcode.noError) : undefined;
+      return hasAddress(name, options) ? encodeEmpty(query, rcode.noError) : undefined;
     case recordType.SRV: {
-      const [, port = "", protocol = "", service = ""] = /^_([^.]+)\._([^.]+)\.(.+)$/.exec(name) ?? [];
-      const targets = service === "" ? undefined : options.names.lookupPort(service, port, protocol);
+      const asked = portQuestionIn(name);
+      const targets = asked && options.names.lookupPort(asked.service, asked.port, asked.protocol);
       if (targets === undefined) return undefined;
       return encodeServices(query, { targets: shuffledQuickly(targets, options.random), ttlSeconds }, limitBytes);
     }
     default:
       return undefined;
   }
+}
+
+/** Reads a name such as `_http._tcp.web` (RFC 2782). */
+function portQuestionIn(name: string): Readonly<Record<"port" | "protocol" | "service", string>> | undefined {
+  const [, port = "", protocol = "", service = ""] = /^_([^.]+)\._([^.]+)\.(.+)$/.exec(name) ?? [];
+  return service === "" ? undefined : { port, protocol, service };
 }
 
 function answerAddress(

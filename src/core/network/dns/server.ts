@@ -7,6 +7,7 @@ import type { Meter } from "../../../lib/base/meter.ts";
 import type { Random } from "../../../lib/base/random.ts";
 import { rateLimitedWarn } from "../../../lib/base/rate-limited-warn.ts";
 import {
+  answerCount,
   decodeQuery,
   encodeEmpty,
   encodeRefusal,
@@ -36,6 +37,7 @@ import { LoopGuard } from "./loop-guard.ts";
 import { askHostsFile, askResolved, hasNoDot, isStub } from "./resolved.ts";
 import { answerLocally } from "./resolver.ts";
 import { isShortName, searchDomains } from "./search.ts";
+import { type Denial, SearchSteps, stepHoldMs } from "./search-steps.ts";
 import { type AnswerStream, StreamClients } from "./stream-clients.ts";
 import type { UpstreamLog } from "./upstream-log.ts";
 import { UpstreamSockets } from "./upstream-sockets.ts";
@@ -103,6 +105,7 @@ class Resolver implements DnsServer {
   readonly #options: DnsServerOptions;
   readonly #forwarder: Forwarder;
   readonly #loopGuard = new LoopGuard();
+  readonly #steps = new SearchSteps();
   readonly #sockets: UpstreamSockets;
   /**
    * The queries that are forwarded or wait for it. A `Set` that changes this often would keep finished ones until a full
@@ -206,6 +209,8 @@ class Resolver implements DnsServer {
     try {
       const local = this.#answerLocally(query, limit);
       if (local !== undefined) return this.#counted(query, local, "internal");
+      const denial = this.#steps.deny(query, this.#options.searchDomains?.() ?? [], this.#deps.clock.now());
+      if (denial !== undefined) return this.#denyStep(query, denial);
       const cached = this.#domainsFor(query).length > 0 ? undefined : this.#answerFromCache(query, transport);
       if (cached instanceof Uint8Array) return this.#counted(query, cached, "external");
       if (cached === undefined && this.#forwarded.length >= maxForwarded)
@@ -217,6 +222,17 @@ class Resolver implements DnsServer {
     } catch (error) {
       return this.#fail(query, error);
     }
+  }
+
+  #denyStep(query: Query, { code, hold }: Denial): ReturnType<AnswerStream> {
+    const answer = this.#counted(query, encodeEmpty(query, code), "internal");
+    if (hold === undefined) return answer;
+    return new Promise<Uint8Array>((resolve) => {
+      this.#deps.clock.after(stepHoldMs, () => {
+        hold[Symbol.dispose]();
+        resolve(answer);
+      });
+    });
   }
 
   #fail(query: Query, error: unknown): Uint8Array {
@@ -259,10 +275,10 @@ class Resolver implements DnsServer {
       const forwarded = { query, limit, resolve, stop: new AbortController() };
       this.#forwarded.push(forwarded);
       this.#namesAdded ??= this.#options.names.onAdded(() => this.#answerForwarded());
-      // A search never rejects.
-      void this.#search(query, { transport, limit, signal: forwarded.stop.signal }).then((answer) =>
-        this.#finish(forwarded, answer),
-      );
+      // The client gets a failure.
+      void this.#search(query, { transport, limit, signal: forwarded.stop.signal })
+        .catch((error: unknown) => this.#fail(query, error))
+        .then((answer) => this.#finish(forwarded, answer));
     });
   }
 
@@ -289,19 +305,21 @@ class Resolver implements DnsServer {
     return isShortName(query) ? (this.#options.fallbackDomains?.() ?? []) : [];
   }
 
-  #search(query: Query, client: Client): Promise<Uint8Array> {
-    return hasNoDot(query) ? this.#searchShortName(query, client) : this.#queryUpstreams(query, client);
+  async #search(query: Query, client: Client): Promise<Uint8Array> {
+    const learnt = this.#options.names.whenLearnt();
+    if (learnt !== undefined) {
+      await learnt;
+      const answer = this.#answerLocally(query, client.limit, { hasWaited: true });
+      if (answer !== undefined) return answer;
+    }
+    return await (hasNoDot(query) ? this.#searchShortName(query, client) : this.#queryUpstreams(query, client));
   }
 
   async #searchShortName(query: Query, client: Client): Promise<Uint8Array> {
-    try {
-      const answer = await this.#searchDomains(query, client);
-      if (responseCode(answer) === rcode.noError || !this.#upstreams().some(isStub)) return answer;
-      const listed = await this.#queryUpstreams(query, client, askHostsFile);
-      return responseCode(listed) === rcode.noError ? listed : answer;
-    } catch (error) {
-      return this.#fail(query, error);
-    }
+    const answer = await this.#searchDomains(query, client);
+    if (responseCode(answer) === rcode.noError || !this.#upstreams().some(isStub)) return answer;
+    const listed = await this.#queryUpstreams(query, client, askHostsFile);
+    return responseCode(listed) === rcode.noError ? listed : answer;
   }
 
   #searchDomains(query: Query, client: Client): Promise<Uint8Array> {
@@ -331,24 +349,26 @@ class Resolver implements DnsServer {
   /** Answers from the local names. While names may be missing, no name is denied. */
   #answerLocally(query: Query, limit: number, { hasWaited } = { hasWaited: false }): Uint8Array | undefined {
     const { names, peer, ownsAddress } = this.#options;
-    return answerLocally(query, limit, {
+    const searchesFirst = this.#options.searchesFirst();
+    const answer = answerLocally(query, limit, {
       names,
       ownsAddress,
-      searchesFirst: this.#options.searchesFirst(),
+      searchesFirst,
       mayDeny: () => hasWaited || names.whenLearnt() === undefined,
       zone: peer?.zone,
       random: this.#deps.random,
     });
+    if (answer?.ownName === undefined || answerCount(answer.bytes) > 0) return answer?.bytes;
+
+    const { bytes, ownName } = answer;
+    const hasSearched = searchesFirst && hasNoDot(query);
+    const willSearch = !hasSearched && (this.#options.searchDomains?.().length ?? 0) > 0;
+    if (willSearch) this.#steps.begin(query, { name: ownName, code: responseCode(bytes) }, this.#deps.clock.now());
+    return bytes;
   }
 
   async #queryUpstreams(query: Query, client: Client, askStub = askResolved): Promise<Uint8Array> {
     try {
-      const learnt = this.#options.names.whenLearnt();
-      if (learnt !== undefined) {
-        await learnt;
-        const answer = this.#answerLocally(query, client.limit, { hasWaited: true });
-        if (answer !== undefined) return answer;
-      }
       const { filter } = this.#options;
       // No rule has a name that is no host name.
       const name = query.name ?? "?";

@@ -12,6 +12,7 @@ import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import type { KnownNetworks } from "../networks/catalogue/known-networks.ts";
 import { containerWorkload } from "../policy/identity.ts";
 import { checkEndpoint } from "../sandbox/check-endpoint.ts";
+import { requestedNamesOf } from "../sandbox/names.ts";
 import type { Sandboxes } from "../sandbox/sandboxes.ts";
 import type { Networks } from "./networks.ts";
 import type { NetworkRecovery } from "./recovery.ts";
@@ -24,7 +25,7 @@ export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
    */
   check(request: Pick<SandboxRequest, "mode" | "endpoints" | "publish">): Promise<void>;
   /**
-   * Keeps what belongs to a container also while it does not run: its addresses, and the name of its Compose service.
+   * Keeps what belongs to a container also while it does not run: its addresses and its names.
    * Called for each container before `recovered`, and again when its name or networks change.
    */
   declare(container: DeclaredContainer): void;
@@ -71,7 +72,8 @@ export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
   recovered(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
 }
 
-interface DeclaredContainer extends Pick<SandboxRequest, "containerId" | "containerName" | "endpoints" | "labels"> {
+interface DeclaredContainer
+  extends Pick<SandboxRequest, "containerId" | "containerName" | "hostname" | "endpoints" | "labels"> {
   /** The sandbox that it has at the moment. */
   readonly sandboxId: string | undefined;
   /** A task never starts again, and no later container is meant to have a generated name. */
@@ -79,7 +81,7 @@ interface DeclaredContainer extends Pick<SandboxRequest, "containerId" | "contai
 }
 
 interface HostContainersDeps {
-  readonly names: Pick<NameTable, "declare" | "delete">;
+  readonly names: Pick<NameTable, "declare" | "delete" | "reserve">;
   readonly catalogue: Catalogue;
   readonly known: KnownNetworks;
   readonly sandboxes: Sandboxes;
@@ -111,8 +113,8 @@ export class HostContainers implements ContainerNetworks {
   declare(container: DeclaredContainer): void {
     const { catalogue } = this.#deps;
     const { containerId, containerName, endpoints, sandboxId, kind } = container;
-    this.#releaseName(containerId);
-    this.#reservedNames.set(containerId, this.#reserveName(container));
+    this.#releaseNames(containerId);
+    this.#reservedNames.set(containerId, this.#reserveNames(container));
 
     if (kind === "task") return;
     catalogue.leases.declare({ containerId, name: kind === "named" ? containerName : undefined, endpoints });
@@ -121,21 +123,28 @@ export class HostContainers implements ContainerNetworks {
   }
 
   release(containerId: string): void {
-    this.#releaseName(containerId);
+    this.#releaseNames(containerId);
     this.#deps.catalogue.leases.release(containerId);
   }
 
-  #releaseName(containerId: string): void {
+  #releaseNames(containerId: string): void {
     this.#reservedNames.get(containerId)?.[Symbol.dispose]();
     this.#reservedNames.delete(containerId);
   }
 
-  /** Keeps the name of a Compose service for its project, so that no other project's answers while the container is stopped. */
-  #reserveName({ containerId, containerName, endpoints, labels = {} }: DeclaredContainer): Disposable {
+  /**
+   * Keeps a container's names, so that no outside server answers for them while it is stopped. For the name of its
+   * Compose service, no other project does either.
+   */
+  #reserveNames(container: DeclaredContainer): Disposable {
+    const { containerId, containerName, endpoints, labels = {} } = container;
     const { catalogue, known, names } = this.#deps;
     const member = containerWorkload(containerId, containerName, labels).identity;
     const reservations = new DisposableStack();
-    for (const { network, aliases } of endpoints) {
+    for (const endpoint of endpoints) {
+      const { network, aliases } = endpoint;
+      reservations.use(names.reserve(network, requestedNamesOf(endpoint, container)));
+
       const own = aliases.filter((alias) => alias === member.service);
       const id = own.length === 0 ? undefined : (catalogue.network(network) ?? known.named(network)[0])?.id;
       if (id === undefined) continue;

@@ -99,9 +99,15 @@ function privateModeFiles(options: {
         ),
     directUpstreams: (path) => plain.servers.map((server) => ({ ...server, portHostOrder: 53, from: { path } })),
     searchesFirst: resolv.searchesFirst,
-    searchDomains: resolv.searchDomains,
+    searchDomains: resolv.searchDomains.length > 0 ? resolv.searchDomains : domainsInHostName(request.hostname),
     fallbackDomains: resolv.fallbackDomains,
   };
+}
+
+/** Without a search list, clients use the domain of their host name (resolv.conf(5)). */
+function domainsInHostName(hostname: string): readonly string[] {
+  const dot = hostname.indexOf(".");
+  return dot < 0 ? [] : [hostname.slice(dot + 1)];
 }
 
 type ResolvSource = Pick<ResolvInput, "host" | "hostPath">;

@@ -29,7 +29,14 @@ export function namesOf(
   request: EndpointRequest,
   container: Pick<SandboxRequest, "containerName" | "containerId" | "hostname">,
 ): readonly string[] {
-  if (!hasNames(network)) return [];
+  return hasNames(network) ? requestedNamesOf(request, container) : [];
+}
+
+/** The same for a network that has names, and need not be on this host yet. */
+export function requestedNamesOf(
+  request: EndpointRequest,
+  container: Pick<SandboxRequest, "containerName" | "containerId" | "hostname">,
+): readonly string[] {
   const names = [container.containerName, ...request.aliases, shortId(container.containerId), container.hostname];
   return [...new Set(names.filter((name) => name !== ""))];
 }

@@ -76,6 +76,7 @@ export async function openResolver(deps: SandboxResolverDeps, live: LiveSandbox,
         learn: (name, addresses) => (hasNoNameRules() ? undefined : policy.calls.learn(live.id, name, addresses)),
       },
       searchesFirst: () => live.searchesFirst,
+      searchDomains: () => live.searchDomains,
       fallbackDomains: () => live.fallbackDomains,
       onAnswer: (query, answer, tookMs) => {
         const task = queryingTaskOf(live);

@@ -3,7 +3,6 @@ import type { IpAddress } from "../../base/ip.ts";
 import { isTruncated, type Query, rcode, recordType, responseCode } from "./codec.ts";
 import { addressesIn, readRecords } from "./resolved-addresses.ts";
 
-const soaType = 6;
 /** Two names and five numbers, of which the last is the time to live of negative answers (RFC 2308 s4). */
 const minSoaBytes = 22;
 /** An OPT record without options. */
@@ -54,7 +53,7 @@ function decodeRecords(query: Query, bytes: Buffer): AddressAnswer | undefined {
   const found = answers.filter(({ type }) => type === query.type);
   const limits = [...ttlOffsets];
   if (found.length === 0) {
-    const soa = records.find(({ type, length }) => type === soaType && length >= minSoaBytes);
+    const soa = records.find(({ type, length }) => type === recordType.SOA && length >= minSoaBytes);
     if (soa === undefined) return undefined;
     limits.push(soa.at + soa.length - 4);
   }

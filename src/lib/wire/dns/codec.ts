@@ -25,14 +25,22 @@ const maxQueryRecords = 16;
 
 export const recordType = {
   A: 1,
+  NS: 2,
   CNAME: 5,
+  SOA: 6,
   PTR: 12,
   MX: 15,
+  TXT: 16,
   SIG: 24,
   AAAA: 28,
   SRV: 33,
   OPT: 41,
+  DS: 43,
+  DNSKEY: 48,
+  SVCB: 64,
+  HTTPS: 65,
   TSIG: 250,
+  ANY: 255,
 } as const;
 export const rcode = {
   noError: 0,

@@ -4,14 +4,7 @@ import { headerSize, type Query, rcode, recordType, responseCode } from "./codec
 /** Escapes make a name up to four times as long. */
 const maxNameLength = 255;
 
-const typeNames = new Map<number, string>([
-  ...Object.entries(recordType).map(([name, type]) => [type, name] as const),
-  [2, "NS"],
-  [6, "SOA"],
-  [16, "TXT"],
-  [65, "HTTPS"],
-  [255, "ANY"],
-]);
+const typeNames = new Map<number, string>(Object.entries(recordType).map(([name, type]) => [type, name]));
 
 const rcodeNames = new Map<number, string>([
   [rcode.noError, "NOERROR"],

@@ -134,6 +134,12 @@ async function table({ namespace, docker, ok }: Engine, advertise: string): Prom
 const tolerated: Readonly<Record<string, string>> = {
   "PTR of the VIP: passed on": "programs that look up who they talk to would wait for an upstream that cannot know",
   "PTR 200.0.88.10.in-addr.arpa: passed on": "no upstream can know an address in a subnet of ours",
+  ...Object.fromEntries(
+    ["TXT other", "SRV other", "CNAME other", "SRV _http._tcp.other", "TXT web"].map((question) => [
+      `${question}: passed on`,
+      "a name of ours never gets an outside answer",
+    ]),
+  ),
 };
 
 test("names are answered as dockerd 28 answers them", { timeout: 1_800_000 }, async (t) => {

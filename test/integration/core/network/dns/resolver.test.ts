@@ -222,7 +222,7 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
     });
   }
 
-  test("answers SRV for services, and asks upstream for all others", async () => {
+  test("answers SRV for its own names, and asks upstream for all others", async () => {
     const fake = await openFake("127.0.0.1", (_, query) => respond(query, "192.0.2.1"));
     upstreams = [fake.upstream];
     const ports = [{ name: "http", protocol: "tcp", targetPort: 3000, publishedPort: 80 }] as const;
@@ -238,7 +238,7 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
     assert.deepEqual((await ask("_https._tcp.shop", "SRV")).answers, []);
     assert.deepEqual(fake.asked, []);
     for (const name of ["_http._tcp.web", "_sip._udp.example.org", "shop"]) await ask(name, "SRV");
-    assert.deepEqual(fake.asked, ["_http._tcp.web", "_sip._udp.example.org", "shop"]);
+    assert.deepEqual(fake.asked, ["_sip._udp.example.org"]);
     table.delete("n1", "s1");
   });
 
@@ -291,9 +291,9 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
       const answer = await ask("example.org", "A", transport);
       assert.deepEqual(data(answer.answers), ["192.0.2.7"]);
     }
-    await ask("web", "TXT");
+    await ask("example.org", "TXT");
     assert.deepEqual(fake.transports, ["udp", "tcp", "udp"]);
-    assert.deepEqual(fake.asked, ["example.org", "example.org", "web"]);
+    assert.deepEqual(fake.asked, ["example.org", "example.org", "example.org"]);
   });
 
   test("asks the next upstream after SERVFAIL, REFUSED or silence, and takes NXDOMAIN as final", async () => {
