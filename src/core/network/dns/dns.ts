@@ -132,13 +132,14 @@ export interface NameTable {
   learning(networkId?: string): Disposable;
   /**
    * The names that a sandbox with these networks can resolve. The first of an endpoint's `names` is its PTR. Networks
-   * are tried in this order; each has the service whose task this is, and its stack or Compose project.
+   * are tried in this order; each has the sandbox's endpoint, the service whose task it is, and its stack or Compose project.
    */
   view(
     networks: () => readonly {
       readonly id: string;
       readonly name: string;
       readonly links: ReadonlyMap<string, string>;
+      readonly endpointId?: string;
       readonly serviceId?: string | undefined;
       readonly stack?: string | undefined;
     }[],

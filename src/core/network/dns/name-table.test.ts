@@ -160,6 +160,33 @@ test("a service's starting tasks are found by those of the same service alone", 
   assert.equal(member.lookup("tasks.web", 4), undefined);
 });
 
+test("a task's own service names mean the task itself, unless they lead to another slot", () => {
+  const table = openNameTable();
+  const own = table.view(() => [{ ...net("n1", "front"), serviceId: "svc", endpointId: "me" }]);
+  const client = table.view(() => [net("n1", "front")]);
+  const virtualIp = parseIp("10.0.0.9");
+  const service = { names: ["Web", "www"], virtualIp };
+  const assertOwn = (when: string) => {
+    for (const name of ["web", "www", "web.front"]) assert.deepEqual(own.lookup(name, 4), ips("10.0.0.2"), when);
+  };
+
+  table.declare("n1", "svc", { ...service, member: undefined });
+  table.set("n1", "me", task(["web.1.new"], "10.0.0.2", { ...service, traffic: "starting" }));
+  assertOwn("at its first try");
+  table.set("n1", "old", task(["web.1.old"], "10.0.0.3", service));
+  assertOwn("beside its predecessor");
+  table.set("n1", "me", task(["web.1.new"], "10.0.0.2", service));
+  assertOwn("while it serves");
+  assert.deepEqual([own.lookup("web", 6), client.lookup("web", 4)], [[], [virtualIp]]);
+
+  table.set("n1", "plain", plain(["www"], "10.0.0.5"));
+  assert.deepEqual(own.lookup("www", 4), [virtualIp, ...ips("10.0.0.5")], "a shared alias");
+  table.set("n1", "second", task(["web.2.x"], "10.0.0.4", service));
+  assert.deepEqual(own.lookup("web", 4), [virtualIp], "replicas call each other");
+  table.set("n1", "me", task(["web.1.new"], "10.0.0.2", { ...service, traffic: "starting" }));
+  assert.deepEqual(own.lookup("web", 4), [virtualIp], "a new member joins the others");
+});
+
 test("services without a virtual IP answer with their tasks", () => {
   const table = openNameTable();
   const view = table.view(() => [net("n1", "front")]);

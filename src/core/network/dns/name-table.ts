@@ -1,10 +1,10 @@
 import { Hub } from "../../../lib/base/async.ts";
 import { Condition } from "../../../lib/base/condition.ts";
-import type { IpAddress, IpFamily } from "../../../lib/base/ip.ts";
+import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
 import type { ServiceTarget } from "../../../lib/wire/dns/mod.ts";
 import type { ServicePort } from "../model/model.ts";
 import { type Claim, isLocalName, type NameRecord, type NameTable, type NameView } from "./dns.ts";
-import { canonicalNameOf, hostNameOf, NetworkNames } from "./network-names.ts";
+import { type Answer, canonicalNameOf, hostNameOf, NetworkNames, slotOf } from "./network-names.ts";
 import { ReservedNames } from "./reserved-names.ts";
 
 type Networks = Parameters<NameTable["view"]>[0];
@@ -227,10 +227,23 @@ class View implements NameView {
   }
 
   #addresses(network: ReturnType<Networks>[number], name: string, family: IpFamily): readonly IpAddress[] | undefined {
-    const [first, second] = this.#namesOf(network).map(
-      (names) => names.lookup(name, network.stack)?.addresses?.[family],
-    );
+    const answers = this.#namesOf(network).map((names) => names.lookup(name, network.stack));
+    const caller = this.#callerOn(network);
+    if (caller !== undefined && meansOnlyTask(name, caller, answers)) {
+      return caller.addresses.filter((address) => familyOf(address) === family);
+    }
+
+    const [first, second] = answers.map((answer) => answer?.addresses?.[family]);
     return first === undefined || second === undefined ? (first ?? second) : [...first, ...second];
+  }
+
+  /** Undefined unless the caller is a task. */
+  #callerOn(network: ReturnType<Networks>[number]): NameRecord | undefined {
+    const { endpointId, serviceId } = network;
+    if (endpointId === undefined || serviceId === undefined) return undefined;
+    return this.#namesOf(network)
+      .map((names) => names.record(endpointId))
+      .find((record) => record !== undefined);
   }
 
   /**
@@ -252,6 +265,17 @@ class View implements NameView {
     }
     return known;
   }
+}
+
+/**
+ * Whether this is a name of the task's service that leads to no other slot. The task then gets its own address, to which
+ * a server such as ZooKeeper can bind. Its predecessor does not count, because that may still run during an update.
+ */
+function meansOnlyTask(name: string, task: NameRecord, answers: readonly (Answer | undefined)[]): boolean {
+  if (!task.service?.names.some((own) => own.toLowerCase() === name)) return false;
+
+  const ownSlot = new Set([slotOf(task)]);
+  return answers.every((answer) => answer === undefined || answer.slots.isSubsetOf(ownSlot));
 }
 
 /** A part of a name, and the networks in which it is looked for. */

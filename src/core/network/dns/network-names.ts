@@ -12,16 +12,18 @@ interface Given {
   readonly addresses: readonly IpAddress[] | undefined;
   /** Whether the name only counts if no other endpoint has it. */
   readonly isFallback: boolean;
-  /** Set if no endpoint is behind the name. */
-  readonly isDeclared?: true;
+  /** A task's slot, or the id of a plain container's endpoint. Undefined if no endpoint is behind the name. */
+  readonly slot: string | undefined;
 }
 
 /** The meaning of a name for the callers of one stack. */
-interface Answer {
+export interface Answer {
   /** Whether a member of that stack has the name. */
   readonly isOwn: boolean;
   readonly isOnlyDeclared: boolean;
   readonly ownerIds: ReadonlySet<string>;
+  /** The slots and plain containers to which the name leads, directly or by a virtual IP. */
+  readonly slots: ReadonlySet<string>;
   /** Undefined if the name does not resolve. */
   readonly addresses: Readonly<Record<IpFamily, readonly IpAddress[]>> | undefined;
 }
@@ -64,11 +66,14 @@ class Entry {
     const hidesOthers = own.some(({ member }) => member?.service?.toLowerCase() === service);
     const ownerIds = new Set((hidesOthers ? own : all).map(({ ownerId }) => ownerId));
     const resolving = all.filter(({ ownerId, addresses }) => ownerIds.has(ownerId) && addresses !== undefined);
+    const lasting = resolving.filter(({ isFallback }) => !isFallback);
+    const used = lasting.length > 0 ? lasting : resolving;
     return {
       isOwn: own.length > 0,
-      isOnlyDeclared: all.every(({ isDeclared }) => isDeclared),
+      isOnlyDeclared: all.every(({ slot }) => slot === undefined),
       ownerIds,
-      addresses: resolving.length === 0 ? undefined : addressesOf(resolving),
+      slots: new Set(used.flatMap(({ slot }) => slot ?? [])),
+      addresses: used.length === 0 ? undefined : addressesOf(used),
     };
   }
 }
@@ -78,8 +83,7 @@ class Entry {
  * may have a new virtual IP, and tasks of the old one may remain for a while.
  */
 function addressesOf(given: readonly Given[]): Answer["addresses"] {
-  const lasting = given.filter(({ isFallback }) => !isFallback);
-  const all = [...new Set((lasting.length > 0 ? lasting : given).flatMap(({ addresses = [] }) => addresses))];
+  const all = [...new Set(given.flatMap(({ addresses = [] }) => addresses))];
   return { 4: all.filter((ip) => familyOf(ip) === 4), 6: all.filter((ip) => familyOf(ip) === 6) };
 }
 
@@ -99,8 +103,10 @@ export class NetworkNames {
     this.#records.set(endpointId, record);
     const { service, member } = record;
     const ownerId = service?.id ?? endpointId;
+    const slot = service === undefined ? endpointId : slotOf(record);
     for (const { name, addresses, use } of namesOf(record)) {
-      if (use !== "no") this.#add(endpointId, name, { ownerId, member, addresses, isFallback: use === "fallback" });
+      if (use === "no") continue;
+      this.#add(endpointId, name, { ownerId, member, addresses, slot, isFallback: use === "fallback" });
     }
     for (const reverseName of reverseNamesOf(record)) {
       this.#reverse
@@ -111,7 +117,7 @@ export class NetworkNames {
 
   declare(serviceId: string, { names, member, virtualIp, reversesToHostName }: DeclaredService): void {
     this.delete(serviceId);
-    const reserved: Given = { ownerId: serviceId, member, addresses: undefined, isFallback: true, isDeclared: true };
+    const reserved: Given = { ownerId: serviceId, member, addresses: undefined, slot: undefined, isFallback: true };
     for (const name of names) {
       this.#add(serviceId, name, { ...reserved, addresses: virtualIp && [virtualIp] });
       this.#add(serviceId, `tasks.${name}`, reserved);
@@ -141,6 +147,10 @@ export class NetworkNames {
 
   isEmpty(): boolean {
     return this.#records.size === 0 && this.#keys.size === 0;
+  }
+
+  record(endpointId: string): NameRecord | undefined {
+    return this.#records.get(endpointId);
   }
 
   /** Whether an endpoint or a declared service has the name, for whichever stack. */

@@ -27,7 +27,8 @@ export class EndpointNames {
 
   /**
    * Announces the names of an endpoint, here and, on a swarm network, everywhere. For a task that has started but does
-   * not serve yet, only tasks of its service resolve them. `all`: the sandbox's endpoints.
+   * not serve yet, only tasks of its service resolve them. Before it has started, only those on this host do, so that
+   * its own first query finds them. `all`: the sandbox's endpoints.
    */
   announce({ endpoint, network }: Attached, all: readonly Attached[]): void {
     const ipv6 = endpoint.ipv6?.address;
@@ -42,8 +43,9 @@ export class EndpointNames {
       return;
     }
     const address = endpoint.ipv4?.address;
-    if (address === undefined || (task !== undefined && endpoint.serving === undefined)) return;
-    const isStarting = endpoint.serving === "starting";
+    if (address === undefined) return;
+    const isNew = task !== undefined && endpoint.serving === undefined;
+    const isStarting = isNew || endpoint.serving === "starting";
     if (isStarting && !hasNames(network)) return;
     const reported = task === undefined ? containerRecord(endpoint, address) : taskRecord(endpoint, task, address);
     if (reported === undefined) return;
@@ -54,6 +56,10 @@ export class EndpointNames {
       ...(ipv6 !== undefined && { ipv6: { address: ipv6, virtualIp } }),
       ...(network.spec.ingress && { near: nearOf(others, endpoint) }),
     };
+    if (isNew) {
+      this.#deps.discovery.setStarting(network.id, record);
+      return;
+    }
     this.#deps.discovery.set({ id: network.id, hasNames: hasNames(network) }, record, member);
     this.#deps.peerTable.publishName(network.id, record);
   }

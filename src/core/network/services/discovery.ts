@@ -49,7 +49,7 @@ export class Discovery {
     const { endpointId } = record;
     if (network.hasNames) this.records.set(network.id, record);
     if (record.phase === "starting") {
-      if (network.hasNames) names.set(network.id, endpointId, nameRecord(record, "starting"));
+      if (network.hasNames) this.setStarting(network.id, record);
       return;
     }
     if (network.hasNames) {
@@ -66,6 +66,11 @@ export class Discovery {
       }
     }
     services.set(network.id, endpointId, record);
+  }
+
+  /** Gives a task's names to the tasks of its own service. */
+  setStarting(networkId: string, record: RemoteName): void {
+    this.#deps.names.set(networkId, record.endpointId, nameRecord(record, "starting"));
   }
 
   delete(networkId: string, endpointId: string): void {
