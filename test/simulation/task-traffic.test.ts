@@ -54,7 +54,8 @@ interface Treatment {
   readonly inRoundRobinName: Listed;
   readonly virtualIpName: Listed;
   readonly resolvesInIpv6: boolean;
-  readonly hasSrvAndReverseName: boolean;
+  readonly hasSrv: boolean;
+  readonly hasReverseName: boolean;
   readonly confirmsDrain: boolean;
   readonly keepsConfirmation: boolean;
 }
@@ -77,6 +78,7 @@ function expectedOf({ tasks, update }: Situation): Treatment {
   const isTaking = taking.includes(task);
   const isIdle = isUsable && !isTaking;
   const isLost = task.isNodeSilent && !isTaking;
+  const isDraining = task.phase === "draining" && !task.isNodeSilent;
   const isPassedOver = task.isBlocked && taking.some(({ isBlocked }) => !isBlocked);
 
   function listed(one: Facts): Listed {
@@ -102,13 +104,14 @@ function expectedOf({ tasks, update }: Situation): Treatment {
     proxy: isTaking && !isPassedOver,
     oldAssets: isIdle && update === "after the switch" && !task.isBlocked,
     keepsFlows: isBackend && !isLost && !isPassedOver,
-    taskName: listed(task),
+    taskName: isDraining ? "fallback" : listed(task),
     inTasksName: besideOthers(listed),
     inRoundRobinName: besideOthers(listedInRoundRobin),
     virtualIpName: backends.some((one) => listed(one) === "yes") ? "yes" : anyName,
     resolvesInIpv6: isBackend && taking.every((one) => one === task),
-    hasSrvAndReverseName: isUsable,
-    confirmsDrain: task.phase === "draining" && !task.isNodeSilent,
+    hasSrv: isUsable,
+    hasReverseName: isUsable || isDraining,
+    confirmsDrain: isDraining,
     keepsConfirmation: !isUsable,
   };
 }
@@ -249,7 +252,6 @@ async function observe(situation: Situation): Promise<Treatment> {
   const isExamined = (one: { readonly address: string }) => one.address === address;
 
   const hasSrv = view.lookupPort("web", "80", "tcp")?.some(({ addresses }) => addresses.includes(address)) === true;
-  assert.equal(view.reverse(address) !== undefined, hasSrv);
 
   return {
     virtualIp: balance(service, []).buckets.includes(address),
@@ -264,7 +266,8 @@ async function observe(situation: Situation): Promise<Treatment> {
     inRoundRobinName: listing(roundRobin, "web", address),
     virtualIpName: listing(node, "web", virtualIp),
     resolvesInIpv6: view.lookup("web", 6)?.length === 1,
-    hasSrvAndReverseName: hasSrv,
+    hasSrv,
+    hasReverseName: view.reverse(address) !== undefined,
     confirmsDrain: await isConfirmed([service]),
     keepsConfirmation: await isConfirmed([whileDraining, service]),
   };

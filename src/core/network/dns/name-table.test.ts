@@ -99,7 +99,7 @@ test("services: the virtual IP, tasks.NAME, and draining", () => {
   assert.equal(view.reverse(virtualIp), "web.front");
   table.set("n1", "a", task(["web.1.x"], "10.0.0.2", { names: ["web", "alias"], virtualIp, traffic: "draining" }));
   assert.deepEqual(view.lookup("tasks.alias", 4), ips("10.0.0.3"));
-  assert.equal(view.lookup("web.1.x", 4), undefined);
+  assert.deepEqual(view.lookup("web.1.x", 4), ips("10.0.0.2"));
   table.delete("n1", "b");
   assert.deepEqual(view.lookup("web", 4), [virtualIp], "a draining backend is one still");
   table.delete("n1", "a");
@@ -185,6 +185,22 @@ test("a task's own service names mean the task itself, unless they lead to anoth
   assert.deepEqual(own.lookup("web", 4), [virtualIp], "replicas call each other");
   table.set("n1", "me", task(["web.1.new"], "10.0.0.2", { ...service, traffic: "starting" }));
   assert.deepEqual(own.lookup("web", 4), [virtualIp], "a new member joins the others");
+});
+
+test("a draining task keeps the names that mean only it, until a successor has them", () => {
+  const table = openNameTable();
+  const member = table.view(() => [{ ...net("n1", "front"), serviceId: "svc" }]);
+  const virtualIp = parseIp("10.0.0.9");
+  table.set("n1", "a", task(["web.1.x", "web", "web-1"], "10.0.0.2", { virtualIp, traffic: "draining" }));
+  assert.deepEqual(member.lookup("web-1", 4), ips("10.0.0.2"));
+  assert.equal(member.reverse(parseIp("10.0.0.2")), "web.1.x.front");
+  assert.deepEqual([member.lookup("web", 4), member.lookup("tasks.web", 4)], [[virtualIp], undefined]);
+  assert.deepEqual(member.lookupPort("web", "80", "tcp"), []);
+
+  for (const traffic of ["starting", "serving"] as const) {
+    table.set("n1", "b", task(["web.1.y", "web-1"], "10.0.0.3", { virtualIp, traffic }));
+    assert.deepEqual([member.lookup("web-1", 4), member.lookup("web.1.x", 4)], [ips("10.0.0.3"), ips("10.0.0.2")]);
+  }
 });
 
 test("services without a virtual IP answer with their tasks", () => {

@@ -3,6 +3,7 @@ import { Condition } from "../../../lib/base/condition.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
 import type { ServiceTarget } from "../../../lib/wire/dns/mod.ts";
 import type { ServicePort } from "../model/model.ts";
+import { effectsOf } from "../model/task-traffic.ts";
 import { type Claim, isLocalName, type NameRecord, type NameTable, type NameView } from "./dns.ts";
 import { type Answer, canonicalNameOf, hostNameOf, NetworkNames, slotOf } from "./network-names.ts";
 import { ReservedNames } from "./reserved-names.ts";
@@ -175,7 +176,8 @@ class View implements NameView {
   /** A task's name in SRV records. That is its host name if its service asks for it, and no other container has it. */
   #targetName(task: NameRecord, network: ReturnType<Networks>[number]): string | undefined {
     const name = canonicalNameOf(task);
-    if (name === undefined) return undefined;
+    const isListed = task.service === undefined || effectsOf(task.service).taskNames !== "no";
+    if (name === undefined || !isListed) return undefined;
 
     const hostName = hostNameOf(task) ?? name;
     const wantsHostName =
@@ -234,7 +236,8 @@ class View implements NameView {
     }
 
     const [first, second] = answers.map((answer) => answer?.addresses?.[family]);
-    return first === undefined || second === undefined ? (first ?? second) : [...first, ...second];
+    if (first === undefined || second === undefined) return first ?? second;
+    return answers[0]?.awaitsSuccessor ? second : [...first, ...second];
   }
 
   /** Undefined unless the caller is a task. */

@@ -14,6 +14,8 @@ interface Given {
   readonly isFallback: boolean;
   /** A task's slot, or the id of a plain container's endpoint. Undefined if no endpoint is behind the name. */
   readonly slot: string | undefined;
+  /** Set for a name that means this one task, such as its host name. */
+  readonly isTasksOwn?: true | undefined;
 }
 
 /** The meaning of a name for the callers of one stack. */
@@ -24,6 +26,8 @@ export interface Answer {
   readonly ownerIds: ReadonlySet<string>;
   /** The slots and plain containers to which the name leads, directly or by a virtual IP. */
   readonly slots: ReadonlySet<string>;
+  /** Whether only tasks that are on their way out have it as their own. A successor then takes it while it starts. */
+  readonly awaitsSuccessor: boolean;
   /** Undefined if the name does not resolve. */
   readonly addresses: Readonly<Record<IpFamily, readonly IpAddress[]>> | undefined;
 }
@@ -73,6 +77,7 @@ class Entry {
       isOnlyDeclared: all.every(({ slot }) => slot === undefined),
       ownerIds,
       slots: new Set(used.flatMap(({ slot }) => slot ?? [])),
+      awaitsSuccessor: used.every(({ isFallback, isTasksOwn }) => isFallback && isTasksOwn),
       addresses: used.length === 0 ? undefined : addressesOf(used),
     };
   }
@@ -104,9 +109,9 @@ export class NetworkNames {
     const { service, member } = record;
     const ownerId = service?.id ?? endpointId;
     const slot = service === undefined ? endpointId : slotOf(record);
-    for (const { name, addresses, use } of namesOf(record)) {
+    for (const { name, addresses, use, isTasksOwn } of namesOf(record)) {
       if (use === "no") continue;
-      this.#add(endpointId, name, { ownerId, member, addresses, slot, isFallback: use === "fallback" });
+      this.#add(endpointId, name, { ownerId, member, addresses, slot, isFallback: use === "fallback", isTasksOwn });
     }
     for (const reverseName of reverseNamesOf(record)) {
       this.#reverse
@@ -193,6 +198,7 @@ interface EndpointName {
   readonly name: string;
   readonly addresses: readonly IpAddress[];
   readonly use: Use;
+  readonly isTasksOwn?: true;
 }
 
 /** All names that an endpoint may give (reference: network-data-plane 6). */
@@ -200,8 +206,12 @@ function namesOf(record: NameRecord): readonly EndpointName[] {
   const { names, addresses, service } = record;
   if (service === undefined) return names.map((name) => ({ name, addresses, use: "yes" }));
 
-  const { taskNames, roundRobinName, virtualIpName } = effectsOf(service);
-  const all: EndpointName[] = names.map((name) => ({ name, addresses, use: taskNames }));
+  const { ownNames, taskNames, roundRobinName, virtualIpName } = effectsOf(service);
+  // A host name that is also the service's name does not mean this one task.
+  const isOfService = (name: string) => service.names.some((one) => one.toLowerCase() === name.toLowerCase());
+  const all: EndpointName[] = names.map((name) =>
+    isOfService(name) ? { name, addresses, use: taskNames } : { name, addresses, use: ownNames, isTasksOwn: true },
+  );
   for (const name of service.names) {
     if (service.virtualIp === undefined) all.push({ name, addresses, use: roundRobinName });
     else all.push({ name, addresses: virtualIpsOf(record), use: virtualIpName });
@@ -223,7 +233,7 @@ export function slotOf({ names: [name = ""] }: NameRecord): string {
 
 /** The endpoint's name in answers to reverse and SRV queries; undefined if its own names do not resolve. */
 export function canonicalNameOf({ names, service }: NameRecord): string | undefined {
-  const isHidden = service !== undefined && effectsOf(service).taskNames === "no";
+  const isHidden = service !== undefined && effectsOf(service).ownNames === "no";
   return isHidden ? undefined : names[0];
 }
 

@@ -246,13 +246,19 @@ export class HostNodeNetworks implements NodeNetworks {
   }
 
   async finishRequests(sandboxId: string, { startMs, defaultMs }: DrainLimit, signal: AbortSignal): Promise<void> {
-    const { kernel, clock } = this.#deps;
-    const task = this.sandbox(sandboxId)?.endpoints.find(({ request }) => request.task !== undefined)?.request.task;
+    const { kernel, services, clock } = this.#deps;
+    const endpoints = this.sandbox(sandboxId)?.endpoints ?? [];
+    const task = endpoints.find(({ request }) => request.task !== undefined)?.request.task;
     if (task === undefined) return;
 
+    const members = endpoints
+      .flatMap(({ networkId }) => services.records(networkId))
+      .filter(({ serviceId }) => serviceId === task.serviceId)
+      .flatMap(({ address, ipv6 }) => (ipv6 === undefined ? [address] : [address, ipv6.address]));
     const stopping = {
       sockets: () => this.#readSockets(sandboxId, (ns) => kernel.tcpConnections(ns)) ?? [],
       isCovered: () => this.isAvailable(sandboxId, task.serviceName),
+      members: new Set(members),
       endMs: startMs + (task.drainMs ?? defaultMs),
       clock,
     };

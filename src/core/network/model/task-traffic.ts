@@ -20,6 +20,7 @@ export type Use = "yes" | "fallback" | "no";
 type Row = readonly [
   connections: Use,
   flows: Use,
+  ownNames: Use,
   taskNames: Use,
   roundRobinName: Use,
   virtualIpName: Use,
@@ -29,22 +30,23 @@ type Row = readonly [
 
 // A blocked or idle task stays in `tasks.NAME`, because a cluster's member that finds no others there would found a
 // second cluster. A draining one keeps the virtual IP resolvable, so that clients wait instead of failing.
+// It keeps its own names too, because the members of a cluster call it by them until it has ended.
 // biome-ignore format: the columns are aligned.
 const rows = {
-  //                      connections flows       taskNames   roundRobin  virtualIp   oldAssets drain
-  "starting":            ["no",       "no",       "yes",      "yes",      "no",       "no",     "none"],
-  "serving":             ["yes",      "yes",      "yes",      "yes",      "yes",      "no",     "none"],
-  "blocked":             ["fallback", "fallback", "yes",      "fallback", "yes",      "no",     "none"],
-  "last-resort":         ["yes",      "yes",      "fallback", "fallback", "fallback", "no",     "none"],
-  "last-resort-blocked": ["fallback", "fallback", "fallback", "fallback", "fallback", "no",     "none"],
-  "idle":                ["no",       "yes",      "yes",      "fallback", "yes",      "no",     "none"],
-  "idle-blocked":        ["no",       "fallback", "yes",      "fallback", "yes",      "no",     "none"],
-  "idle-lost":           ["no",       "no",       "yes",      "fallback", "yes",      "no",     "none"],
-  "standby":             ["no",       "yes",      "yes",      "fallback", "yes",      "yes",    "none"],
-  "standby-lost":        ["no",       "no",       "yes",      "fallback", "yes",      "yes",    "none"],
-  "draining":            ["no",       "yes",      "no",       "no",       "fallback", "no",     "confirm"],
-  "draining-blocked":    ["no",       "fallback", "no",       "no",       "fallback", "no",     "confirm"],
-  "lost":                ["no",       "no",       "no",       "no",       "fallback", "no",     "leave"],
+  //                      connections flows       ownNames    taskNames   roundRobin  virtualIp   oldAssets drain
+  "starting":            ["no",       "no",       "yes",      "yes",      "yes",      "no",       "no",     "none"],
+  "serving":             ["yes",      "yes",      "yes",      "yes",      "yes",      "yes",      "no",     "none"],
+  "blocked":             ["fallback", "fallback", "yes",      "yes",      "fallback", "yes",      "no",     "none"],
+  "last-resort":         ["yes",      "yes",      "fallback", "fallback", "fallback", "fallback", "no",     "none"],
+  "last-resort-blocked": ["fallback", "fallback", "fallback", "fallback", "fallback", "fallback", "no",     "none"],
+  "idle":                ["no",       "yes",      "yes",      "yes",      "fallback", "yes",      "no",     "none"],
+  "idle-blocked":        ["no",       "fallback", "yes",      "yes",      "fallback", "yes",      "no",     "none"],
+  "idle-lost":           ["no",       "no",       "yes",      "yes",      "fallback", "yes",      "no",     "none"],
+  "standby":             ["no",       "yes",      "yes",      "yes",      "fallback", "yes",      "yes",    "none"],
+  "standby-lost":        ["no",       "no",       "yes",      "yes",      "fallback", "yes",      "yes",    "none"],
+  "draining":            ["no",       "yes",      "fallback", "no",       "no",       "fallback", "no",     "confirm"],
+  "draining-blocked":    ["no",       "fallback", "fallback", "no",       "no",       "fallback", "no",     "confirm"],
+  "lost":                ["no",       "no",       "no",       "no",       "no",       "fallback", "no",     "leave"],
 } as const satisfies Record<string, Row>;
 
 export type TrafficState = keyof typeof rows;
@@ -55,7 +57,9 @@ export interface TrafficEffects {
   readonly connections: Use;
   /** Whether its UDP flows and unanswered connections stay. A `fallback` gives way to a `yes` in `connections`. */
   readonly flows: Use;
-  /** Its own names and `tasks.NAME`. Its SRV records and reverse name exist unless this is `no`. */
+  /** Its container's name, short id and host name. Its reverse name exists unless this is `no`. */
+  readonly ownNames: Use;
+  /** Whether its address is in `tasks.NAME`. Its SRV records exist unless this is `no`. */
   readonly taskNames: Use;
   /** Whether its address is among those of a service without a virtual IP. */
   readonly roundRobinName: Use;
@@ -72,8 +76,8 @@ interface Task {
 }
 
 export function effectsOf({ traffic }: Task): TrafficEffects {
-  const [connections, flows, taskNames, roundRobinName, virtualIpName, oldAssets, drain] = rows[traffic];
-  return { connections, flows, taskNames, roundRobinName, virtualIpName, oldAssets, drain };
+  const [connections, flows, ownNames, taskNames, roundRobinName, virtualIpName, oldAssets, drain] = rows[traffic];
+  return { connections, flows, ownNames, taskNames, roundRobinName, virtualIpName, oldAssets, drain };
 }
 
 /** Whether the task gets new connections, at least as a fallback. */

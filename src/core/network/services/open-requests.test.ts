@@ -16,6 +16,7 @@ const idle: TcpConnection = {
   sentAgoMs: 5000,
   receivedAgoMs: 5010,
 };
+const member = parseIp("10.0.1.6");
 const unanswered = { receivedAgoMs: 100 };
 
 /** The virtual time that the stop signal waits for a connection whose state depends on the time. */
@@ -32,7 +33,8 @@ async function waitedMs(stateAt: (ms: number) => Partial<TcpConnection>, isCover
     { ...idle, ...stateAt(nowMs) },
   ];
 
-  await untilAnswered({ sockets, isCovered: () => isCovered, endMs: 30_000, clock }, new AbortController().signal);
+  const stopping = { sockets, isCovered: () => isCovered, members: new Set([member]), endMs: 30_000, clock };
+  await untilAnswered(stopping, new AbortController().signal);
   return nowMs;
 }
 
@@ -45,6 +47,12 @@ test("idle, outgoing and local connections do not delay the signal", async () =>
 test("a request is waited for until its connection ends, or is silent for a second after the response", async () => {
   assert.equal(await waitedMs((ms) => (ms < 8000 ? unanswered : { state: "ended" })), 8000);
   assert.equal(await waitedMs((ms) => (ms < 8000 ? unanswered : { sentAgoMs: ms - 8000, receivedAgoMs: ms })), 9000);
+});
+
+test("a task of the same service has 2 s for its request, so that a cluster's streams do not keep a member", async () => {
+  const ofMember = { ...unanswered, remote: { address: member, port: 45_000 } };
+  assert.equal(await waitedMs((ms) => (ms < 500 ? ofMember : { state: "ended" })), 500);
+  assert.equal(await waitedMs(() => ofMember), 2000);
 });
 
 test("a first request counts although it came in the same tick as its connection", async () => {

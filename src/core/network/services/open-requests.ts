@@ -7,7 +7,7 @@
 //   the same, but its client keeps sending new requests    between requests, or it would never be idle
 //   has been silent for a second after its response        idle
 import type { Clock } from "../../../lib/base/clock.ts";
-import { isLoopback } from "../../../lib/base/ip.ts";
+import { type IpAddress, isLoopback } from "../../../lib/base/ip.ts";
 import type { TcpConnection } from "../../kernel/mod.ts";
 
 /** The kernel has no event for a response. */
@@ -15,11 +15,15 @@ const intervalMs = 100;
 const silenceMs = 1000;
 /** While no other task serves, each moment of waiting is one of downtime. */
 const uncoveredMs = 2000;
+/** The members of a cluster keep streams to each other open, which look like requests that never end. */
+const memberMs = 2000;
 
 interface StoppingTask {
   readonly sockets: () => readonly TcpConnection[];
   /** Whether another task takes the service's new connections. */
   readonly isCovered: () => boolean;
+  /** The addresses of the tasks of its own service. */
+  readonly members: ReadonlySet<IpAddress>;
   /** The end of the task's drain. */
   readonly endMs: number;
   readonly clock: Pick<Clock, "now" | "sleep">;
@@ -27,7 +31,7 @@ interface StoppingTask {
 
 /** Waits for a moment in which no connection is busy. */
 export async function untilAnswered(
-  { sockets, isCovered, endMs, clock }: StoppingTask,
+  { sockets, isCovered, members, endMs, clock }: StoppingTask,
   signal: AbortSignal,
 ): Promise<void> {
   const startMs = clock.now();
@@ -35,7 +39,8 @@ export async function untilAnswered(
   const receivedAtResponse = new Map<string, number>();
 
   while (clock.now() < endMs && (clock.now() < startMs + uncoveredMs || isCovered())) {
-    const accepted = acceptedOf(sockets());
+    const waitsForMembers = clock.now() < startMs + memberMs;
+    const accepted = acceptedOf(sockets()).filter(({ remote }) => waitsForMembers || !members.has(remote.address));
     for (const { id, sentBytes, receivedBytes } of accepted) {
       if (sentBytes > 0 && !receivedAtResponse.has(id)) receivedAtResponse.set(id, receivedBytes);
     }

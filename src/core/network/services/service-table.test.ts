@@ -156,7 +156,7 @@ test("names follow the tasks that get traffic, a virtual IP's once it is balance
   discovery.set(network, record(12, { phase: "draining" }));
   assert.deepEqual(view.lookup("web", 4), [vip], "as long as there is a backend");
   assert.equal(view.lookup("tasks.web", 4), undefined);
-  assert.equal(view.lookup("web.12", 4), undefined);
+  assert.deepEqual(view.lookup("web.12", 4), [address(12)], "its own name lasts");
   discovery.delete("n", "e12");
   assert.equal(view.lookup("web", 4), undefined);
   assert.deepEqual(view.lookup("www", 4), [address(13), address(14)], "the other service's is still there");
