@@ -425,6 +425,9 @@ setup_test_peers() {
   install_conda traefik traefik
   # bind9-dnsutils has installed the libraries that these need.
   unpack_packages here named bind9 bind9-libs
+  # dns/real-resolvers compiles a client with each of these. c-ares has cookies since 1.33, and Node's sends none.
+  need_packages gcc libc6-dev musl-tools
+  unpack_packages trixie c-ares +libcares2 libc-ares-dev
   unpack_packages here faketime libfaketime
   unpack_packages trixie docker-26.1 docker.io docker-cli
   unpack_packages bookworm etcd-3.4 etcd-server
