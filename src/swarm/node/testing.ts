@@ -87,7 +87,8 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
     updateServiceSettings() {},
     gatewayBridge: () => undefined,
     localSubnets: () => [],
-    watchNetworks: () => new DisposableStack(),
+    containerAddresses: () => ({ idle: [], fixed: [] }),
+    watchAddresses: () => new DisposableStack(),
     tryPolicy: async () => {},
     policyProblem: () => undefined,
     setEncryptionKeys(keys: readonly { readonly lamportTime: bigint }[]) {

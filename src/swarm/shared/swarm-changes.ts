@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { getOwn } from "../../lib/base/records.ts";
 import type { Node, Service, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../lib/wire/gen/swarm_specs_pb.ts";
@@ -15,7 +16,7 @@ type Attributes = Readonly<Record<string, string>>;
 export function swarmChangeOf(change: ObjectChange, stored: StoredBatch, features: Features): SwarmChange | undefined {
   const { kind, id, before, after } = change;
   if (kind === "cluster" || kind === "resource" || kind === "volume" || kind === "move") return undefined;
-  if ((after ?? before) === undefined || onlyRemembersVersion(change)) return undefined;
+  if ((after ?? before) === undefined || onlyRemembersVersion(change) || onlyNotesAddresses(change)) return undefined;
   const action = before === undefined ? "create" : after === undefined ? "remove" : "update";
   const attributes = { ...differences(change) };
   for (const feature of features) Object.assign(attributes, feature.eventAttributes?.(change, stored));
@@ -29,6 +30,15 @@ function onlyRemembersVersion(change: ObjectChange): boolean {
   const shown = ["spec", "endpoint", "updateStatus", "weftBlueGreen"] as const;
   const hasLearnt = before.weftWorked !== after.weftWorked || before.weftFormerRoutePort !== after.weftFormerRoutePort;
   return hasLearnt && shown.every((field) => before[field] === after[field]);
+}
+
+/** A node reports them whenever a container on an overlay stops. */
+function onlyNotesAddresses(change: ObjectChange): boolean {
+  if (change.kind !== "node" || change.before === undefined || change.after === undefined) return false;
+  const { before, after } = change;
+  const shown = ["spec", "description", "status", "role", "managerStatus"] as const;
+  const hasNoted = before.weftContainerAddresses !== after.weftContainerAddresses;
+  return hasNoted && shown.every((field) => isDeepStrictEqual(before[field], after[field]));
 }
 
 function nameOf(change: ObjectChange): string {

@@ -120,11 +120,13 @@ export class HostContainers implements ContainerNetworks {
     catalogue.leases.declare({ containerId, name: kind === "named" ? containerName : undefined, endpoints });
     // The container may have been started by a release that stored no leases.
     for (const endpoint of catalogue.endpointsOf(sandboxId ?? "")) catalogue.leases.grant(endpoint);
+    catalogue.addressChanges.emit();
   }
 
   release(containerId: string): void {
     this.#releaseNames(containerId);
     this.#deps.catalogue.leases.release(containerId);
+    this.#deps.catalogue.addressChanges.emit();
   }
 
   #releaseNames(containerId: string): void {

@@ -15,8 +15,10 @@ import type { NodeMesh } from "../ingress/mod.ts";
 import type { IpamPoolSpec, Network, Sandbox, SwarmNetwork } from "../model/model.ts";
 import { connectsHosts, isNodeLocal, isOfSwarm, withVisibleScope } from "../model/scope.ts";
 import type { SettingsUpdate } from "../model/service-settings.ts";
+import type { ContainerAddress } from "../model/swarm.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import type { KnownNetworks } from "../networks/catalogue/known-networks.ts";
+import { containerAddressOf } from "../networks/ipam/leases.ts";
 import type { LocalNetworks } from "../networks/local/local-networks.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
 import type { HostPorts, ServicePorts } from "../portmapping/host-ports.ts";
@@ -56,8 +58,10 @@ export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
   gatewayBridge(): Network | undefined;
   /** The subnets of this host's own networks, also of those that are only a configuration. */
   localSubnets(): readonly Cidr[];
-  /** Calls the listener when a network of this host has come, gone or changed. */
-  watchNetworks(listener: () => void): Disposable;
+  /** The addresses on the swarm's networks that plain containers of this host will ask for. The most needed come first. */
+  containerAddresses(): Readonly<Record<"idle" | "fixed", readonly ContainerAddress[]>>;
+  /** Calls the listener when `localSubnets` or `containerAddresses` may have changed. */
+  watchAddresses(listener: () => void): Disposable;
   /** Removes all swarm networks when the node leaves the swarm. */
   leaveSwarm(signal: AbortSignal): Promise<void>;
   /**
@@ -187,8 +191,29 @@ export class HostNodeNetworks implements NodeNetworks {
       .flatMap(({ subnet }) => subnet ?? []);
   }
 
-  watchNetworks(listener: () => void): Disposable {
-    return this.#deps.catalogue.networkChanges.listen(listener);
+  containerAddresses(): ReturnType<NodeNetworks["containerAddresses"]> {
+    const { catalogue } = this.#deps;
+    const isOwn = (network: Network | undefined) => network !== undefined && !isOfSwarm(network);
+    const idle = catalogue.leases
+      .all()
+      .filter(({ networkId }) => !isOwn(catalogue.network(networkId)))
+      .map(containerAddressOf)
+      .filter(
+        ({ network, address }) => catalogue.network(network) === undefined || !catalogue.takenOn(network).has(address),
+      );
+    const fixed = catalogue.leases
+      .fixedRequests()
+      .filter(({ network }) => ![catalogue.network(network), ...catalogue.named(network)].some(isOwn))
+      .flatMap(({ network, ipv4 }) => (ipv4 === undefined ? [] : { network, address: ipv4 }));
+    return { idle, fixed };
+  }
+
+  watchAddresses(listener: () => void): Disposable {
+    const { networkChanges, addressChanges } = this.#deps.catalogue;
+    const listening = new DisposableStack();
+    listening.use(networkChanges.listen(listener));
+    listening.use(addressChanges.listen(listener));
+    return listening;
   }
 
   async leaveSwarm(signal: AbortSignal): Promise<void> {

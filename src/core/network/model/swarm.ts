@@ -42,6 +42,8 @@ export interface SwarmNetworks {
       readonly target: string;
       readonly addresses: readonly IpAddress[];
       readonly containerId: string;
+      /** The addresses that belong to the container. A leader that runs Weft gives it one of them if it can. */
+      readonly formerAddresses?: readonly ContainerAddress[];
       /** The endpoint, for a cluster store, which notifies the other hosts at once. */
       readonly endpoint?: AttachedEndpoint;
     },
@@ -53,6 +55,12 @@ export interface SwarmNetworks {
    */
   reattach?(request: Parameters<SwarmNetworks["attach"]>[0], signal: AbortSignal): Promise<Reattachment>;
   detach(attachmentId: string): Promise<void>;
+}
+
+/** An address of a plain container, on the network with this id, or for a fixed address with this name. */
+export interface ContainerAddress {
+  readonly network: string;
+  readonly address: IpAddress;
 }
 
 export interface Attachment {

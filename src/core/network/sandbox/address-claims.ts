@@ -16,7 +16,9 @@ export function addressClaims(catalogue: Source, network: Network, containerId: 
     isTaken: (address) => ofHost.has(address) || onLink.some(({ id }) => catalogue.takenOn(id).has(address)),
     isFixed: (address) => onLink.some((one) => leases.isFixed(one, address)),
     isLeased: (address) => onLink.some(({ id }) => leases.at(id, address) !== undefined),
-    former: leases.formerAddresses(containerId, network.id),
+    former: leases
+      .dueTo(containerId)
+      .flatMap(({ networkId, address }) => (networkId === network.id ? address.address : [])),
     spare: () => leases.spareAddresses(onLink.map(({ id }) => id)),
     fullUpTo: (subnet) => catalogue.takenOn(network.id).fullUpTo(subnet),
   };

@@ -6,6 +6,7 @@ import { isOfSwarm } from "../model/scope.ts";
 import type { Attachment, SwarmNetworks } from "../model/swarm.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import { noSuchNetwork } from "../networks/catalogue/lookup.ts";
+import { containerAddressOf } from "../networks/ipam/leases.ts";
 import { hasNodeAddresses } from "../networks/ipam/managed-addresses.ts";
 import { checkEndpoint } from "./check-endpoint.ts";
 import type { Attached } from "./gateway.ts";
@@ -118,7 +119,8 @@ export class Attachments {
     const names = known === undefined ? [] : namesOf(known, request, live.request);
     const aliases = names.filter((alias) => alias !== name);
     const endpoint = { sandboxId: live.id, name, aliases, mac: request.mac };
-    const given = await swarm().attach({ target, addresses, containerId, endpoint }, signal);
+    const formerAddresses = catalogue.leases.dueTo(containerId).map(containerAddressOf);
+    const given = await swarm().attach({ target, addresses, containerId, formerAddresses, endpoint }, signal);
     try {
       return this.adopt(live, request, given);
     } catch (error) {

@@ -6,6 +6,8 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { ContainerAddress } from "./container_addresses_pb.ts";
+import { file_container_addresses } from "./container_addresses_pb.ts";
 import type { NetworkAttachmentConfig } from "./swarm_types_pb.ts";
 import { file_swarm_types } from "./swarm_types_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -14,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file swarm_resource.proto.
  */
 export const file_swarm_resource: GenFile = /*@__PURE__*/
-  fileDesc("ChRzd2FybV9yZXNvdXJjZS5wcm90bxISZG9ja2VyLnN3YXJta2l0LnYxImkKFEF0dGFjaE5ldHdvcmtSZXF1ZXN0EjsKBmNvbmZpZxgBIAEoCzIrLmRvY2tlci5zd2FybWtpdC52MS5OZXR3b3JrQXR0YWNobWVudENvbmZpZxIUCgxjb250YWluZXJfaWQYAiABKAkiLgoVQXR0YWNoTmV0d29ya1Jlc3BvbnNlEhUKDWF0dGFjaG1lbnRfaWQYASABKAkiLQoURGV0YWNoTmV0d29ya1JlcXVlc3QSFQoNYXR0YWNobWVudF9pZBgBIAEoCSIXChVEZXRhY2hOZXR3b3JrUmVzcG9uc2Uy3wEKEVJlc291cmNlQWxsb2NhdG9yEmQKDUF0dGFjaE5ldHdvcmsSKC5kb2NrZXIuc3dhcm1raXQudjEuQXR0YWNoTmV0d29ya1JlcXVlc3QaKS5kb2NrZXIuc3dhcm1raXQudjEuQXR0YWNoTmV0d29ya1Jlc3BvbnNlEmQKDURldGFjaE5ldHdvcmsSKC5kb2NrZXIuc3dhcm1raXQudjEuRGV0YWNoTmV0d29ya1JlcXVlc3QaKS5kb2NrZXIuc3dhcm1raXQudjEuRGV0YWNoTmV0d29ya1Jlc3BvbnNlYgZwcm90bzM", [file_swarm_types]);
+  fileDesc("ChRzd2FybV9yZXNvdXJjZS5wcm90bxISZG9ja2VyLnN3YXJta2l0LnYxIqEBChRBdHRhY2hOZXR3b3JrUmVxdWVzdBI7CgZjb25maWcYASABKAsyKy5kb2NrZXIuc3dhcm1raXQudjEuTmV0d29ya0F0dGFjaG1lbnRDb25maWcSFAoMY29udGFpbmVyX2lkGAIgASgJEjYKFXdlZnRfZm9ybWVyX2FkZHJlc3NlcxjpByADKAsyFi53ZWZ0LkNvbnRhaW5lckFkZHJlc3MiLgoVQXR0YWNoTmV0d29ya1Jlc3BvbnNlEhUKDWF0dGFjaG1lbnRfaWQYASABKAkiLQoURGV0YWNoTmV0d29ya1JlcXVlc3QSFQoNYXR0YWNobWVudF9pZBgBIAEoCSIXChVEZXRhY2hOZXR3b3JrUmVzcG9uc2Uy3wEKEVJlc291cmNlQWxsb2NhdG9yEmQKDUF0dGFjaE5ldHdvcmsSKC5kb2NrZXIuc3dhcm1raXQudjEuQXR0YWNoTmV0d29ya1JlcXVlc3QaKS5kb2NrZXIuc3dhcm1raXQudjEuQXR0YWNoTmV0d29ya1Jlc3BvbnNlEmQKDURldGFjaE5ldHdvcmsSKC5kb2NrZXIuc3dhcm1raXQudjEuRGV0YWNoTmV0d29ya1JlcXVlc3QaKS5kb2NrZXIuc3dhcm1raXQudjEuRGV0YWNoTmV0d29ya1Jlc3BvbnNlYgZwcm90bzM", [file_container_addresses, file_swarm_types]);
 
 /**
  * @generated from message docker.swarmkit.v1.AttachNetworkRequest
@@ -31,6 +33,13 @@ export type AttachNetworkRequest = Message<"docker.swarmkit.v1.AttachNetworkRequ
    * @generated from field: string container_id = 2;
    */
   containerId: string;
+
+  /**
+   * Ours: the addresses that belong to the container. Unless it asks for one, it gets the first that is free on the network.
+   *
+   * @generated from field: repeated weft.ContainerAddress weft_former_addresses = 1001;
+   */
+  weftFormerAddresses: ContainerAddress[];
 };
 
 /**

@@ -1,4 +1,4 @@
-import { type AddressUse, ipam } from "../../../core/network/networks/ipam/mod.ts";
+import { type AddressUse, ipam, isAssignable } from "../../../core/network/networks/ipam/mod.ts";
 import { EngineError, hasCode } from "../../../lib/base/errors.ts";
 import {
   type Cidr,
@@ -11,14 +11,15 @@ import {
   tryParseIp,
 } from "../../../lib/base/ip.ts";
 import type { Network } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import type { IPAMConfig } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { type IPAMConfig, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { addressClaim, type Claim, claimsOf, reservedClaim } from "../../shared/state/claims.ts";
 import { isOverlay } from "../../shared/state/network-facts.ts";
 import { activeSubnetsOf, ipv4SubnetsOf } from "../../shared/state/network-subnets.ts";
 import type { Holder } from "../../shared/state/object-records.ts";
 import type { ClaimsView, Draft } from "../../shared/state/objects.ts";
-import { isGivenUp, taskName } from "../../shared/state/tasks.ts";
+import { taskName } from "../../shared/state/tasks.ts";
 import { grow } from "./growth.ts";
+import { isIdle, isRequested } from "./owners.ts";
 
 /**
  * The last automatic address on each subnet. Released ones are only reused when the search wraps around. A new leader
@@ -53,8 +54,8 @@ export class AddressPointers {
 
 /**
  * One address on a network, with its subnet's mask. Taken addresses are those in stored objects, and the store
- * indexes them. An address that was released a moment ago is only chosen if its subnet has no other. A full overlay
- * grows in this write, if it may.
+ * indexes them. An address that was released a moment ago is only chosen if its subnet has no other, and an owner's idle one
+ * only if the network has none. A full overlay grows in this write, if it may.
  *
  * @param wanted with or without mask, as given by the user; empty for any.
  * @throws {EngineError} `exhausted`, `forbidden` if taken, `invalid` if outside.
@@ -63,7 +64,8 @@ export function allocateAddress(draft: Draft, network: Network, wanted: string, 
   if (wanted !== "") return takeWanted(draft, latest(draft, network), wanted);
   for (;;) {
     const current = latest(draft, network);
-    const found = takeNext(draft, current, pointers);
+    const isOthers = (address: IpAddress) => isIdle(draft, current, address);
+    const found = takeNext(draft, current, { pointers, isOthers }) ?? takeNext(draft, current, { pointers });
     if (found !== undefined) return found;
     growOrThrow(draft, current);
   }
@@ -87,7 +89,7 @@ export function countFree(
 ): number {
   const found = new Set<IpAddress>();
   for (const config of pointers.subnets(network)) {
-    const use = useOf(view, network, config);
+    const use = automaticUseOf(view, network, config);
     const isTaken = (address: IpAddress) => found.has(address) || use.isTaken(address);
     let last = pointers.last(network.id, config.subnet);
     while (found.size < atMost) {
@@ -112,11 +114,16 @@ function growOrThrow(draft: Draft, network: Network): void {
   if (obstacle !== undefined) throw new EngineError("exhausted", `${full}; ${obstacle}`);
 }
 
-function takeNext(view: ClaimsView, network: Network, pointers: AddressPointers): Cidr | undefined {
+function takeNext(
+  view: ClaimsView,
+  network: Network,
+  { pointers, isOthers }: { readonly pointers: AddressPointers; readonly isOthers?: (address: IpAddress) => boolean },
+): Cidr | undefined {
   const isAvoided = (address: IpAddress) => view.isQuarantined(addressClaim(network.id, address));
   for (const config of pointers.subnets(network)) {
-    const use = useOf(view, network, config);
-    const address = nextFree(use, { isAvoided, last: pointers.last(network.id, config.subnet) });
+    const use = automaticUseOf(view, network, config);
+    const isTaken = (address: IpAddress) => use.isTaken(address) || isOthers?.(address) === true;
+    const address = nextFree({ ...use, isTaken }, { isAvoided, last: pointers.last(network.id, config.subnet) });
     if (address === undefined) continue;
     pointers.move(network.id, config.subnet, address);
     return { address, prefix: use.subnet.prefix };
@@ -165,6 +172,29 @@ function useOf(view: ClaimsView, network: Network, config: IPAMConfig): AddressU
       view.isClaimed(addressClaim(network.id, address)) ||
       view.isClaimed(reservedClaim(network.id, address)),
   };
+}
+
+/** For a choice that nobody has asked for. */
+function automaticUseOf(view: ClaimsView, network: Network, config: IPAMConfig): AddressUse {
+  const use = useOf(view, network, config);
+  return { ...use, isTaken: (address) => use.isTaken(address) || isRequested(view, network, address) };
+}
+
+/**
+ * An owner's former address with its subnet's mask; undefined if the network no longer gives it, or it has been set
+ * aside for somebody. Does not check whether it is taken.
+ */
+export function formerAddressOn(view: ClaimsView, network: Network, address: IpAddress): Cidr | undefined {
+  const config = activeSubnetsOf(network).find((one) => isIn(address, one));
+  if (config === undefined) return undefined;
+  const use = useOf(view, network, config);
+  const isSetAside =
+    reservedOf(network).has(address) ||
+    view.isClaimed(reservedClaim(network.id, address)) ||
+    isRequested(view, network, address);
+  return isAssignable({ ...use, isTaken: () => isSetAside }, address)
+    ? { address, prefix: use.subnet.prefix }
+    : undefined;
 }
 
 /** The address with its subnet's mask; undefined if containers cannot have it. Does not check whether it is taken. */
@@ -246,7 +276,7 @@ export function auditAddresses(view: ClaimsView): readonly string[] {
 function holding(view: ClaimsView, claim: Claim): number {
   const isHolding = ({ kind, id }: Holder) => {
     const task = kind === "task" ? view.get("task", id) : undefined;
-    return task === undefined || !isGivenUp(view, task);
+    return task === undefined || task.desiredState <= TaskState.COMPLETE;
   };
   return view.holdersOf(claim).filter(isHolding).length;
 }

@@ -20,8 +20,8 @@ import { isFeatureAttachment, isIngress, isLive } from "../../shared/state/tasks
 import { type AddressPointers, allocateAddress, latest } from "./addresses.ts";
 import { isAllocated } from "./networks.ts";
 
-/** A task's fixed address on a network. */
-export type FixedAddress = (view: ClaimsView, network: Network) => Cidr | undefined;
+/** The address that belongs to a task on a network, if there is one that it can have. */
+export type OwnAddress = (view: ClaimsView, network: Network) => Cidr | undefined;
 
 /**
  * A task's networks with addresses, in the order of its spec.
@@ -32,7 +32,7 @@ export function attachTask(
   draft: Draft,
   configs: readonly NetworkAttachmentConfig[],
   pointers: AddressPointers,
-  fixed: FixedAddress = () => undefined,
+  own: OwnAddress = () => undefined,
 ): Task["networks"] {
   return configs.map((config) => {
     const network = draft.get("network", config.target);
@@ -42,7 +42,7 @@ export function attachTask(
     const wanted = config.addresses.find((address) => address.includes(":")) ?? config.addresses[0] ?? "";
     const addresses =
       isOverlay(network) || isManagedLan(network)
-        ? [formatCidr(fixed(draft, network) ?? allocateAddress(draft, network, wanted, pointers))]
+        ? [formatCidr(own(draft, network) ?? allocateAddress(draft, network, wanted, pointers))]
         : [];
     return create(NetworkAttachmentSchema, {
       // It may have grown for this address.

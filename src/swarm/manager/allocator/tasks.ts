@@ -9,16 +9,17 @@ import {
   TaskState,
   TaskStatusSchema,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { networksOfService } from "../../shared/state/claims.ts";
+import { addressClaim, networksOfService } from "../../shared/state/claims.ts";
 import { fixedSlotIp } from "../../shared/state/fixed-addresses.ts";
 import { isOverlay } from "../../shared/state/network-facts.ts";
 import type { Holder } from "../../shared/state/object-records.ts";
 import type { ClaimsView, Draft } from "../../shared/state/objects.ts";
 import { needsIngress } from "../../shared/state/ports.ts";
 import { isGivenUp, stateOf } from "../../shared/state/tasks.ts";
-import { type AddressPointers, takeFixedAddress } from "./addresses.ts";
-import { attachTask, type FixedAddress } from "./attachments.ts";
+import { type AddressPointers, formerAddressOn, takeFixedAddress } from "./addresses.ts";
+import { attachTask, type OwnAddress } from "./attachments.ts";
 import { keepAddressesForNodes } from "./free-addresses.ts";
+import { slotAddress } from "./owners.ts";
 import { hasEndpoint, ingressOrThrow } from "./services.ts";
 
 /** Whether the task should run but has no addresses yet. */
@@ -39,10 +40,14 @@ export function allocateTask(draft: Draft, task: Task, pointers: AddressPointers
     throw new EngineError("unavailable", `service ${service.id} has no virtual IPs or ports yet`);
   }
   const configs = attachmentsWanted(draft, task, service);
+  const own = ownAddress(task, service);
   for (const { target } of configs) {
     const network = draft.get("network", target);
+    if (network === undefined || !isOverlay(network)) continue;
     const isFixed = fixedSlotIp(service?.spec?.annotations, target, task.slot) !== undefined;
-    if (network !== undefined && isOverlay(network) && !isFixed) keepAddressesForNodes(draft, network, pointers);
+    const former = isFixed ? undefined : own(draft, network);
+    const isShared = former !== undefined && draft.isClaimed(addressClaim(target, former.address));
+    if (!isFixed && !isShared) keepAddressesForNodes(draft, network, pointers);
   }
   const status = create(TaskStatusSchema, {
     state: TaskState.PENDING,
@@ -51,7 +56,7 @@ export function allocateTask(draft: Draft, task: Task, pointers: AddressPointers
   });
   const allocated = {
     ...task,
-    networks: [...attachTask(draft, configs, pointers, fixedAddress(task, service))],
+    networks: [...attachTask(draft, configs, pointers, own)],
     status,
     weftAllocatedIn: draft.index,
   };
@@ -77,12 +82,18 @@ function endpointOf(task: Task, endpoint: Endpoint): Endpoint {
   return { ...endpoint, spec, ports };
 }
 
-/** The fixed address of the task's slot. It is free when the task before has stopped or is on a lost node. */
-function fixedAddress(task: Task, service: Service | undefined): FixedAddress {
+/** The address of the task's slot. The task waits for a fixed one, until the task before has stopped or is on a lost node. */
+function ownAddress(task: Task, service: Service | undefined): OwnAddress {
   const annotations = service?.spec?.annotations;
   return (view, network) => {
     const address = fixedSlotIp(annotations, network.id, task.slot);
-    if (address === undefined) return undefined;
+    if (address === undefined) {
+      const isChosen = configsOf(task, service).some(
+        ({ target, addresses }) => target === network.id && addresses.length > 0,
+      );
+      const former = isChosen ? undefined : slotAddress(view, task, network);
+      return former && formerAddressOn(view, network, former);
+    }
     if (address === "missing") throw new EngineError("exhausted", `no fixed address for slot ${task.slot}`);
     const isFor = ({ kind, id }: Holder) => {
       const other = kind === "task" ? view.get("task", id) : undefined;

@@ -4,19 +4,21 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { newSwarmId } from "../../../lib/base/ids.ts";
+import { tryParseIp } from "../../../lib/base/ip.ts";
 import type { Random } from "../../../lib/base/random.ts";
 import { type Network, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { AttachNetworkRequest } from "../../../lib/wire/gen/swarm_resource_pb.ts";
 import { NetworkAttachmentConfigSchema, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { Features } from "../../shared/feature.ts";
 import { runsWeft } from "../../shared/node-release.ts";
+import { addressClaim } from "../../shared/state/claims.ts";
 import { isEncrypted, isWindows } from "../../shared/state/encryption.ts";
 import { isManagedLan, isOverlay } from "../../shared/state/network-facts.ts";
 import { canJoin, describeUnjoinable, hasAddressOn } from "../../shared/state/network-nodes.ts";
 import type { Draft, ObjectStore, View } from "../../shared/state/objects.ts";
 import { featureAttachmentAnnotations } from "../../shared/state/tasks.ts";
-import { AddressPointers, allocateAddress } from "../allocator/addresses.ts";
-import { attachTask, needsNodeAddress } from "../allocator/attachments.ts";
+import { AddressPointers, allocateAddress, formerAddressOn } from "../allocator/addresses.ts";
+import { attachTask, needsNodeAddress, type OwnAddress } from "../allocator/attachments.ts";
 
 interface AttachmentsOptions {
   readonly objects: ObjectStore;
@@ -75,7 +77,7 @@ export class Attachments {
           timestamp: timestampFromDate(clock.wall()),
         },
         desiredState: TaskState.RUNNING,
-        networks: refusingAsRpc(() => attachTask(draft, [config], pointers)),
+        networks: refusingAsRpc(() => attachTask(draft, [config], pointers, formerAddress(request))),
       });
       draft.put("task", task);
       // A node that needs an address there too would wait for it until its timeout.
@@ -101,6 +103,18 @@ export class Attachments {
       reallocate(draft);
     });
   }
+}
+
+/** The container's former address if it is free, unless the container asks for one. */
+function formerAddress({ config, weftFormerAddresses }: AttachNetworkRequest): OwnAddress {
+  return (view, network) => {
+    if (config !== undefined && config.addresses.length > 0) return undefined;
+    return weftFormerAddresses
+      .flatMap((former) => (former.network === network.id && tryParseIp(former.address)) || [])
+      .filter((address) => !view.isClaimed(addressClaim(network.id, address)))
+      .flatMap((address) => formerAddressOn(view, network, address) ?? [])
+      .at(0);
+  };
 }
 
 function noWindows({ spec }: Network): string {

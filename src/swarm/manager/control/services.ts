@@ -24,6 +24,7 @@ import { Volumes } from "../../../lib/wire/gen/volumes_pb.ts";
 import type { Identity } from "../../shared/ca/model.ts";
 import { advertisedHeader, agentHeader, leavingHeader, leftHeader, returningHeader } from "../../shared/headers.ts";
 import { runsWeft } from "../../shared/node-release.ts";
+import { boundContainerAddresses } from "../../shared/state/container-addresses.ts";
 import { decodeLocalSubnets, encodeLocalSubnets } from "../../shared/state/local-subnets.ts";
 import { etcdHeader, managerProblemHeader } from "../../shared/state/manager-support.ts";
 import type { ObjectStore } from "../../shared/state/objects.ts";
@@ -169,13 +170,17 @@ function attachmentServices({ attachments }: LeaderDependencies): Partial<Servic
 
 function localSubnetServices(objects: ObjectStore): Partial<ServiceImpl<typeof LocalSubnets>> {
   return {
-    report: async ({ subnets }, context) => {
+    report: async ({ subnets, containerAddresses }, context) => {
       const { nodeId } = callerOf(context);
       const weftLocalSubnets = encodeLocalSubnets(decodeLocalSubnets(subnets));
+      const weftContainerAddresses = boundContainerAddresses(containerAddresses);
       await objects.write((draft) => {
         const node = draft.get("node", nodeId);
-        if (node === undefined || isDeepStrictEqual(node.weftLocalSubnets, weftLocalSubnets)) return;
-        draft.put("node", { ...node, weftLocalSubnets });
+        if (node === undefined) return;
+        const isKnown =
+          isDeepStrictEqual(node.weftLocalSubnets, weftLocalSubnets) &&
+          isDeepStrictEqual(node.weftContainerAddresses, weftContainerAddresses);
+        if (!isKnown) draft.put("node", { ...node, weftLocalSubnets, weftContainerAddresses });
       });
       return {};
     },

@@ -108,5 +108,9 @@ function withStatus(
 ): Task {
   const at = timestampFromMs(nowMs);
   const before: TaskStatus = task.status ?? create(TaskStatusSchema);
-  return { ...task, status: { ...before, err: "", ...change, timestamp: at, appliedAt: at } };
+  return {
+    ...task,
+    weftIsEndUnconfirmed: true,
+    status: { ...before, err: "", ...change, timestamp: at, appliedAt: at },
+  };
 }

@@ -1,7 +1,7 @@
 import type { Cluster, Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { swarmDefaults } from "../../shared/defaults.ts";
-import { stateOf } from "../../shared/state/tasks.ts";
+import { lastAddressed, stateOf } from "../../shared/state/tasks.ts";
 import type { Plan, ServiceView, Step } from "./model.ts";
 import { hasEnded, isOfThisRun, isWanted, slotsOf } from "./slots.ts";
 import { updateMarks } from "./update-progress.ts";
@@ -23,8 +23,10 @@ export function planHistory(view: ServiceView): Plan {
     const isWaiting = slot.live.some((task) => task.desiredState === TaskState.READY && !hasEnded(task));
     const old = slot.tasks.slice(0, isWaiting ? -2 : -1).filter((task) => isOver(view, task));
     const marks = updateMarks(view, slot);
+    // A new task gets its addresses from this one.
+    const addressed = slot.live.some((task) => stateOf(task) === TaskState.NEW) ? lastAddressed(slot.tasks) : undefined;
     for (const task of old.slice(0, surplus)) {
-      if (!marks.includes(task)) steps.push({ kind: "delete", task });
+      if (!marks.includes(task) && task !== addressed) steps.push({ kind: "delete", task });
     }
   }
   return { steps, recheckMs: undefined };

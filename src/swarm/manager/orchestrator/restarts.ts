@@ -4,7 +4,8 @@ import { backoffMs } from "../../../lib/base/retry.ts";
 import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { RestartPolicy_RestartCondition, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { defaultDrainMs, serviceDefaults } from "../../shared/defaults.ts";
-import { hasEndedWithHost, stateOf } from "../../shared/state/tasks.ts";
+import { fixedSlotIp } from "../../shared/state/fixed-addresses.ts";
+import { hasEndedWithHost, mayRun, stateOf } from "../../shared/state/tasks.ts";
 import { waitAfterBoot } from "./boot-order.ts";
 import { isDirty } from "./dirty.ts";
 import { earlier, type Plan, type ServiceView, type Step } from "./model.ts";
@@ -88,13 +89,32 @@ export function planStarts(view: ServiceView, slots: readonly Slot[]): Plan {
       recheckMs = earlier(recheckMs, wait?.untilMs);
       if (wait === undefined) {
         const state = isJob(view) ? TaskState.COMPLETE : TaskState.RUNNING;
-        steps.push({ kind: "desire", task: withoutReason(task), state });
+        steps.push(...startOf(slot, withoutReason(task), state));
       } else if (wait.reason !== undefined && stateOf(task) === TaskState.READY && task.status?.err !== wait.reason) {
         steps.push({ kind: "explain", task, reason: wait.reason });
       }
     }
   }
   return { steps, recheckMs };
+}
+
+/**
+ * A task gets its slot's address while the one before it stops. If that may still run when the wait is over, a task with
+ * another address starts instead. A fixed address is the operator's choice, and goes on to a lost task's successor.
+ */
+function startOf(slot: Slot, task: Task, state: TaskState): readonly Step[] {
+  const isFixed = (networkId: string) => fixedSlotIp(task.serviceAnnotations, networkId, task.slot) !== undefined;
+  const addressesOf = ({ networks }: Task) =>
+    networks.flatMap(({ network, addresses }) =>
+      network === undefined || isFixed(network.id) ? [] : addresses.map((address) => `${network.id} ${address}`),
+    );
+  const inUse = new Set(slot.tasks.filter((other) => other.id !== task.id && mayRun(other)).flatMap(addressesOf));
+  if (!addressesOf(task).some((address) => inUse.has(address))) return [{ kind: "desire", task, state }];
+
+  return [
+    { kind: "desire", task, state: TaskState.REMOVE },
+    { kind: "create", slot: slot.number, nodeId: slot.nodeId, desiredState: state },
+  ];
 }
 
 function startMs(view: ServiceView, slot: Slot, task: Task): number {

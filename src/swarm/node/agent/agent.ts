@@ -34,10 +34,10 @@ import { ManagerWatch } from "../../shared/manager-watch.ts";
 import type { ManagerPeer, Remotes } from "../../shared/remotes.ts";
 import { boundText } from "../../shared/report-limits.ts";
 import type { TaskEngine, TaskLogs } from "../tasks/mod.ts";
+import { AddressReporter, type AddressSource } from "./address-reporter.ts";
 import type { CallServer } from "./call-server.ts";
 import { HeartbeatSender } from "./heartbeat-sender.ts";
 import { ResponseTimeout } from "./response-timeout.ts";
-import { type LocalSubnetSource, reportLocalSubnets } from "./subnet-reports.ts";
 import { syncVolumes } from "./volume-sync.ts";
 
 /**
@@ -84,7 +84,7 @@ export interface AgentOptions {
   /** Without it the node reports no volumes. */
   readonly engine?: () => Promise<Pick<TaskEngine, "volumes">>;
   /** Without it the node reports no subnets of its own networks. */
-  readonly localNetworks?: () => LocalSubnetSource;
+  readonly localNetworks?: () => AddressSource;
   /** Checks whether a manager's host is lost, and reports it. Undefined if nobody needs to know. */
   readonly managerHosts?: { readonly probe: HostProbe; readonly onChange: (gone: readonly string[]) => void };
   /** Without it all links count as fast. */
@@ -119,6 +119,7 @@ export class Agent {
   #watch: ManagerWatch | undefined;
   /** The connection to the manager, while a session is registered. */
   #transport: Transport | undefined;
+  #addressReporter: AddressReporter | undefined;
   #leaving: PromiseWithResolvers<void> | undefined;
   #isShuttingDown = false;
   /** Whether the last manager wanted this host to wait before it shuts down. dockerd never does. */
@@ -216,16 +217,23 @@ export class Agent {
       readonly target: string;
       readonly addresses: readonly string[];
       readonly containerId: string;
+      readonly formerAddresses?: readonly { readonly network: string; readonly address: string }[];
       readonly endpoint?: { readonly name: string };
     },
     signal: AbortSignal,
   ): Promise<string> {
     const client = createClient(ResourceAllocator, await this.registered(signal));
-    const { target, addresses, containerId, endpoint } = request;
+    // Compose starts one container right after it has created another, whose fixed address the leader must know by then.
+    await this.#addressReporter?.flush(signal);
+    const { target, addresses, containerId, formerAddresses = [], endpoint } = request;
     // The container's name is only for people. The dashboard shows it for containers of other hosts.
     const aliases = endpoint === undefined ? [] : [endpoint.name];
     const { attachmentId } = await client.attachNetwork(
-      { config: { target, addresses: [...addresses], aliases }, containerId },
+      {
+        config: { target, addresses: [...addresses], aliases },
+        containerId,
+        weftFormerAddresses: [...formerAddresses],
+      },
       { signal },
     );
     return attachmentId;
@@ -386,7 +394,8 @@ export class Agent {
             loops.push(syncVolumes(createClient(Volumes, connection.transport), { engine, clock, log }, until));
           if (localNetworks !== undefined) {
             const leader = createClient(LocalSubnets, connection.transport);
-            loops.push(reportLocalSubnets(leader, { networks: localNetworks(), clock, log }, until));
+            this.#addressReporter = new AddressReporter(leader, { networks: localNetworks(), clock, log });
+            loops.push(this.#addressReporter.run(until));
           }
           if (calls !== undefined && message.weftCalls) loops.push(calls.serve(peer, until));
           loops.push(

@@ -43,6 +43,7 @@ const readElsewhere: Readonly<Record<string, string>> = {
   specVersion: "swarm/manager/orchestrator/slots.ts",
   status: "swarm/node/tasks/service-tasks.ts",
   weftAllocatedIn: "swarm/shared/state/network-members.ts",
+  weftIsEndUnconfirmed: "swarm/shared/state/tasks.ts",
   weftIsExcused: "swarm/manager/orchestrator/update-progress.ts",
   weftIsFallback: "swarm/manager/allocator/tasks.ts",
   weftProxyVersion: "features/http-routing/proxies/outdated.ts",

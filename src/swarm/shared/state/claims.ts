@@ -13,19 +13,20 @@ import {
   type PortConfig,
   type PortConfig_Protocol,
   PortConfig_PublishMode,
+  TaskState,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { fixedAddressesOf } from "./fixed-addresses.ts";
 import type { Kind, Objects } from "./object-records.ts";
 import { areSamePorts } from "./ports.ts";
 import { registryOf } from "./registries.ts";
-import { isFeatureAttachment, isIngress, isLive } from "./tasks.ts";
+import { isFeatureAttachment, isIngress, isLive, slotName } from "./tasks.ts";
 
 /**
  * Something that stored objects hold: an address, a published port, a name, or the use of a network. The store indexes the
  * holders, so it takes one look-up to find out whether an address is free, and nothing can leak.
  */
 export type Claim =
-  `${"address" | "reserved" | "registry" | "ingress-port" | "host-port" | "network" | "node-network" | "feature-network" | "role" | "name"} ${string}`;
+  `${"address" | "reserved" | "idle" | "requested" | "slot" | "registry" | "ingress-port" | "host-port" | "network" | "node-network" | "feature-network" | "role" | "name"} ${string}`;
 
 export function addressClaim(networkId: string, ip: string): Claim {
   return `address ${networkId} ${ip}`;
@@ -34,6 +35,21 @@ export function addressClaim(networkId: string, ip: string): Claim {
 /** A reserved address. The service that reserved it holds it, and the task in that slot uses it too. */
 export function reservedClaim(networkId: string, ip: string): Claim {
   return `reserved ${networkId} ${ip}`;
+}
+
+/** An address that an ended task has had, or a stopped container of a node. */
+export function idleClaim(networkId: string, ip: string): Claim {
+  return `idle ${networkId} ${ip}`;
+}
+
+/** An address with which a container of the node was created, on any network. */
+export function requestedClaim(ip: string): Claim {
+  return `requested ${ip}`;
+}
+
+/** A service's slot. Its tasks that have got addresses hold it, also those that have ended. */
+export function slotClaim(task: Task): Claim {
+  return `slot ${task.serviceId} ${slotName(task)}`;
 }
 
 export function ingressPortClaim(protocol: PortConfig_Protocol, portHostOrder: number): Claim {
@@ -73,9 +89,9 @@ export const ingressClaim: Claim = "role ingress";
 export function claimsOf<K extends Kind>(kind: K, object: Objects[K]): readonly Claim[] {
   switch (kind) {
     case "node":
-      return (object as Node).attachments.flatMap(addressesOf);
+      return claimsOfNode(object as Node);
     case "task":
-      return isLive(object as Task) ? claimsOfTask(object as Task) : none;
+      return claimsOfTask(object as Task);
     case "service":
       return serviceClaims.getOrInsertComputed(object as Service, () => claimsOfService(object as Service));
     case "network":
@@ -138,7 +154,30 @@ function ownNameClaim(kind: UniquelyNamedKind, { spec }: Service | Secret | Conf
   return nameClaim(kind, spec?.annotations?.name ?? "");
 }
 
+function claimsOfNode({ attachments, weftContainerAddresses }: Node): readonly Claim[] {
+  const { idle = [], fixed = [] } = weftContainerAddresses ?? {};
+  return [
+    ...attachments.flatMap(addressesOf),
+    ...idle.map(({ network, address }) => idleClaim(network, address)),
+    ...fixed.map(({ address }) => requestedClaim(address)),
+  ];
+}
+
 function claimsOfTask(task: Task): readonly Claim[] {
+  const isInSlot = task.serviceId !== "" && task.networks.length > 0 && task.desiredState < TaskState.REMOVE;
+  if (!isInSlot) return isLive(task) ? claimsOfLiveTask(task) : none;
+  return [slotClaim(task), ...(isLive(task) ? claimsOfLiveTask(task) : task.networks.flatMap(idleAddressesOf))];
+}
+
+function idleAddressesOf(attachment: NetworkAttachment): readonly Claim[] {
+  const { network, addresses } = attachment;
+  if (network === undefined) return none;
+  return idleClaims.getOrInsertComputed(attachment, () =>
+    addresses.flatMap((text) => tryParseCidr(text) ?? []).map(({ address }) => idleClaim(network.id, address)),
+  );
+}
+
+function claimsOfLiveTask(task: Task): readonly Claim[] {
   const { nodeId, networks } = task;
   const addresses = networks.flatMap(addressesOf);
   if (nodeId === "" || isFeatureAttachment(task)) return addresses;
@@ -156,6 +195,7 @@ function portClaim({ publishMode, protocol, publishedPort }: PortConfig): Claim 
 
 /** Attachments never change, and outlive many versions of their task or node. */
 const attachmentClaims = new WeakMap<NetworkAttachment, readonly Claim[]>();
+const idleClaims = new WeakMap<NetworkAttachment, readonly Claim[]>();
 
 function addressesOf(attachment: NetworkAttachment): readonly Claim[] {
   const { network, addresses } = attachment;

@@ -47,6 +47,24 @@ export function changedMs({ status }: Task): number {
   return time === undefined ? 0 : timestampMs(time);
 }
 
+/** Whether the task is on a node that has not reported its end. */
+export function mayRun(task: Task): boolean {
+  if (task.weftIsEndUnconfirmed || stateOf(task) === TaskState.ORPHANED) return true;
+  return stateOf(task) >= TaskState.ASSIGNED && isLive(task);
+}
+
+/**
+ * Of a slot's tasks, the one that has had its addresses last. That is the one that has changed last, and not the newest:
+ * an old task outlasts a successor that fails beside it.
+ */
+export function lastAddressed(tasks: readonly Task[]): Task | undefined {
+  const changedIn = ({ meta }: Task) => meta?.version?.index ?? 0n;
+  return tasks
+    .filter(({ networks }) => networks.length > 0)
+    .toSorted((a, b) => Number(changedIn(a) - changedIn(b)))
+    .at(-1);
+}
+
 /** Whether the task should end, but its node cannot report that. */
 export function isGivenUp(view: { get(kind: "node", id: string): Node | undefined }, task: Task): boolean {
   if (task.nodeId === "" || task.desiredState <= TaskState.COMPLETE) return false;

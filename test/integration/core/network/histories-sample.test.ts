@@ -39,6 +39,14 @@ function resolverProblems({ facts }: View, name: string): readonly string[] {
   return facts.get(`name ${name} asks outside.test A`) === "outside" ? [] : [`127.0.0.11 does not answer in ${name}`];
 }
 
+/** The containers' real addresses. Facts have only symbols for them. */
+function addressesIn({ scene }: View): ReadonlySet<string> {
+  const lines = scene.containers.flatMap(({ name, networks }) =>
+    [...networks].map(([network, one]) => `${name} on ${network}: ${one.IPAddress} ${one.GlobalIPv6Address}`),
+  );
+  return new Set(lines);
+}
+
 /** The readings of a look, without the answers that it may have missed. Interfaces close the gaps in their numbers. */
 const steadyFacts = /^(networks|addresses|gateways|dns-names|ports|interfaces|routes|hosts|resolv\.conf) /;
 
@@ -60,6 +68,7 @@ test("the way to a state does not matter", { timeout: 900_000 }, async (t) => {
       }
       await lookUntil(site, (after) => [
         ...promiseProblems(after),
+        ...[...addressesIn(view).difference(addressesIn(after))].map((lost) => `${lost} has changed`),
         ...view.facts
           .keys()
           .filter((key) => steadyFacts.test(key) && after.facts.get(key) !== view.facts.get(key))

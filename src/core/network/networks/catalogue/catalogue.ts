@@ -15,6 +15,8 @@ import { endpointCodec, leaseCodec, type NetworkRecord, networkCodec } from "./r
 export class Catalogue {
   /** Emits when a network has been stored or deleted. */
   readonly networkChanges = new Hub<void>();
+  /** Emits when an address may have become idle or used, or a container has got or lost a fixed one. */
+  readonly addressChanges = new Hub<void>();
   readonly former = new FormerEndpoints();
   /** Its changes are stored with the next commit, so a new lease is on disk together with its endpoint. */
   readonly leases: Leases;
@@ -150,6 +152,7 @@ export class Catalogue {
       this.#stale.delete(endpoint.id);
     }
     await this.#commit(endpoints.map((endpoint) => this.#endpointRecords.putChange(endpoint.id, endpoint)));
+    this.addressChanges.emit();
   }
 
   /**
@@ -166,6 +169,7 @@ export class Catalogue {
       for (const { id } of endpoints) this.#stale.add(id);
     }
     for (const endpoint of endpoints) this.forget(endpoint);
+    this.addressChanges.emit();
   }
 
   #noteLease(lease: Lease, kind: Change["kind"]): void {

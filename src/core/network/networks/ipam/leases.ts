@@ -2,6 +2,7 @@
 import { enterGroup, leaveGroup } from "../../../../lib/base/groups.ts";
 import { type Cidr, familyOf, type IpAddress } from "../../../../lib/base/ip.ts";
 import type { Endpoint, EndpointRequest, Network } from "../../model/model.ts";
+import type { ContainerAddress } from "../../model/swarm.ts";
 
 /** A container's right to an address. It outlives the container if that has a name, for a successor of that name. */
 export interface Lease {
@@ -81,8 +82,9 @@ export class Leases {
       if (present !== undefined) this.#delete(present);
       if (lessee === undefined) continue;
 
-      const isSameFamily = (lease: Lease) => familyOf(lease.address.address) === familyOf(address.address);
-      for (const former of this.#dueTo(lessee, networkId).filter(isSameFamily)) this.#delete(former);
+      const isReplaced = (lease: Lease) =>
+        lease.networkId === networkId && familyOf(lease.address.address) === familyOf(address.address);
+      for (const former of this.dueTo(containerId).filter(isReplaced)) this.#delete(former);
       this.#put({ networkId, address, containerId, name: lessee.name });
     }
   }
@@ -95,10 +97,25 @@ export class Leases {
     return this.#byNetwork.get(networkId)?.get(address);
   }
 
-  /** The addresses that a container had on a network, and then those of its predecessor. */
-  formerAddresses(containerId: string, networkId: string): readonly IpAddress[] {
-    const lessee = this.#lessees.get(containerId);
-    return lessee === undefined ? [] : this.#dueTo(lessee, networkId).map(({ address }) => address.address);
+  /** A container's own leases, and then those of its predecessors. */
+  dueTo(containerId: string): readonly Lease[] {
+    const name = this.#lessees.get(containerId)?.name;
+    const ofPredecessors = name === undefined ? [] : [...this.#leftBehind].filter((lease) => lease.name === name);
+    return [...this.#of(containerId), ...ofPredecessors.reverse()];
+  }
+
+  /** All leases: those of existing containers, and then those of removed ones, the latest first. */
+  all(): readonly Lease[] {
+    const ofExisting = [...this.#byContainer.keys()]
+      .flatMap((id) => this.#of(id))
+      .filter((lease) => !this.#leftBehind.has(lease));
+    return [...ofExisting, ...[...this.#leftBehind].reverse()];
+  }
+
+  /** The requests of all containers that were created with an address. */
+  fixedRequests(): readonly EndpointRequest[] {
+    const lessees = new Set(this.#requesters.values().flatMap((requesters) => requesters.values()));
+    return [...lessees].flatMap(({ endpoints }) => endpoints).filter(({ ipv4, ipv6 }) => (ipv4 ?? ipv6) !== undefined);
   }
 
   /** The leased addresses in the order in which others get them: those of removed containers first, and old ones first. */
@@ -118,11 +135,6 @@ export class Leases {
       (request.ipv4 === address || request.ipv6 === address) && isFor(request, network);
     const requesters = this.#requesters.get(address);
     return requesters?.values().some(({ endpoints }) => endpoints.some(asksForIt)) ?? false;
-  }
-
-  #dueTo({ containerId, name }: Lessee, networkId: string): readonly Lease[] {
-    const ofPredecessors = name === undefined ? [] : [...this.#leftBehind].filter((lease) => lease.name === name);
-    return [...this.#of(containerId), ...ofPredecessors.reverse()].filter((lease) => lease.networkId === networkId);
   }
 
   #of(containerId: string): readonly Lease[] {
@@ -162,6 +174,10 @@ export class Leases {
     leaveGroup(this.#byContainer, lease.containerId, lease);
     this.#leftBehind.delete(lease);
   }
+}
+
+export function containerAddressOf({ networkId, address }: Lease): ContainerAddress {
+  return { network: networkId, address: address.address };
 }
 
 function requestedBy({ endpoints }: Lessee): readonly IpAddress[] {

@@ -3,7 +3,7 @@
  * records, and stores the result. The cluster's allocator uses it too.
  */
 export type { DefaultPool } from "../../model/config.ts";
-export { ipam, poolUsage } from "./allocate.ts";
+export { ipam, isAssignable, poolUsage } from "./allocate.ts";
 export {
   findGatewayOverlaps,
   type GatewayOverlap,
