@@ -40,7 +40,8 @@ export function mountSubpath(volumePath: string, subpath: string, place: string)
 
 /** Removes the mounts of all subpaths of one user, who may be dead. */
 export function unmountSubpaths(directory: string): void {
-  const names = unless(isMissing, () => readdirSync(directory)) ?? [];
+  const names = unless(isMissing, () => readdirSync(directory));
+  if (names === undefined) return;
   for (const name of names) {
     const place = join(directory, name);
     while (unmountAt(place, "lazily"));
