@@ -86,7 +86,7 @@ export class WeftProcess {
       peers: (ns: Netns) => real.peers(ns),
       routes: (ns: Netns) => real.routes(ns),
       sourceAddressFor: (ns, destination) => real.sourceAddressFor(ns, destination),
-      sourceRules: (ns) => real.sourceRules(ns),
+      routingRules: (ns) => real.routingRules(ns),
       trackedConnections: (ns) => real.trackedConnections(ns),
       conntrackUsage: (ns) => real.conntrackUsage(ns),
       watchRules: (ns, listener) => real.watchRules(ns, listener),

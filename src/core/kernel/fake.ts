@@ -279,7 +279,7 @@ class InMemoryKernel implements FakeKernel {
   }
 
   /** No administrator adds rules to this kernel. */
-  sourceRules(): readonly [] {
+  routingRules(): readonly [] {
     return [];
   }
 

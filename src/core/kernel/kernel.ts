@@ -1,5 +1,5 @@
 import type { Cidr, IpAddress, IpFamily, MacAddress } from "../../lib/base/ip.ts";
-import type { DnsChains, KernelObject, Netns, NftTable, Rule } from "./model.ts";
+import type { DnsChains, KernelObject, ListedRule, Netns, NftTable } from "./model.ts";
 import type { KernelFeature } from "./modules.ts";
 
 export type AddressFilter = (address: IpAddress, change: "added" | "removed") => boolean;
@@ -84,8 +84,8 @@ export interface Kernel {
   sourceAddressFor(ns: Netns, destination: IpAddress): IpAddress | undefined;
   /** The link on which routing, with all its rules, reaches an address without a gateway; undefined if it does not. */
   neighbourLink(ns: Netns, packet: OutgoingDatagram): number | undefined;
-  /** The routing rules that select a table by the source address, and at most by the destination besides. */
-  sourceRules(ns: Netns): readonly Rule[];
+  /** The routing rules of IPv4 and IPv6, each in their order. */
+  routingRules(ns: Netns): readonly ListedRule[];
   /** Reads the entries of connection tracking, except those of closed connections. This takes long if there are many. */
   trackedConnections(ns: Netns): readonly TrackedConnection[];
   /** Counts the open connections whose destination was translated. The event loop runs meanwhile. */

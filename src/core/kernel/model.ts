@@ -170,9 +170,35 @@ export interface Rule {
   /** The ports of TCP and UDP, in host order. */
   readonly sourcePort?: number;
   readonly destinationPort?: number;
+  /** 0 with an `action`. */
   readonly table: number;
+  /** The table's routes with a prefix of at most this length do not count. */
+  readonly suppressPrefixLength?: number;
+  /** The rule does this instead of a lookup. */
+  readonly action?: { readonly kind: "goto"; readonly priority: number } | { readonly kind: "unreachable" };
   /** Rules with lower numbers come first; the main table has 32766. */
   readonly priority: number;
+}
+
+/** Anybody's routing rule, as the kernel lists it. */
+export interface ListedRule {
+  readonly family: 4 | 6;
+  readonly priority: number;
+  /** Whether it acts on the packets that do not meet all of its conditions. */
+  readonly isInverted: boolean;
+  readonly source: Cidr | undefined;
+  readonly inputLink: string | undefined;
+  readonly mark: number | undefined;
+  /** Whether its other conditions about the sender hold for a socket of root without a mark, a device or a VRF. */
+  readonly matchesUnmarked: boolean;
+  /** Its conditions about where a packet goes. */
+  readonly packet: Pick<Rule, "destination" | "protocol" | "destinationPort">;
+  /** Whether it has conditions that this type lacks, such as a source port. */
+  readonly isOpaque: boolean;
+  /** Undefined if it does nothing. */
+  readonly action:
+    | { readonly kind: "lookup"; readonly lookup: Pick<Rule, "table" | "suppressPrefixLength"> }
+    | Rule["action"];
 }
 
 /**
@@ -328,6 +354,8 @@ export function describeRule({
   sourcePort,
   destinationPort,
   table,
+  suppressPrefixLength,
+  action,
 }: Rule): string {
   const to = destination && `${destination.address}/${destination.prefix}`;
   const fields = Object.entries({
@@ -337,7 +365,9 @@ export function describeRule({
     protocol,
     sport: sourcePort,
     dport: destinationPort,
-    table,
+    table: action === undefined ? table : undefined,
+    suppress_prefixlength: suppressPrefixLength,
+    action: action?.kind === "goto" ? `goto ${action.priority}` : action?.kind,
   });
   return fields.flatMap(([name, value]) => (value === undefined ? [] : `${name} ${value}`)).join(" ");
 }

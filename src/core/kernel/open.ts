@@ -35,11 +35,11 @@ import {
   type UnboundSocket,
 } from "./kernel.ts";
 import { findLink } from "./links.ts";
-import { type DnsChains, type KernelObject, type Netns, type NftTable, nsKey, type Rule } from "./model.ts";
+import { type DnsChains, type KernelObject, type ListedRule, type Netns, type NftTable, nsKey } from "./model.ts";
 import { type KernelFeature, loadModules } from "./modules.ts";
 import { listenToPacketLog } from "./netlink/nflog.ts";
 import { decodeNeighbourLink, getRoute } from "./netlink/route.ts";
-import { decodeRule, dumpRules, isSourceRule } from "./netlink/rule.ts";
+import { decodeListedRule, dumpRules } from "./netlink/rule.ts";
 import { openNetlink } from "./netlink/socket.ts";
 import { decodeAcceptQueue, decodeTcp, dumpTcp, dumpTcpListeners } from "./netlink/tcp.ts";
 import { watchAddressChanges, watchForwardingChanges, watchLinkChanges, watchRuleChanges } from "./netlink/watcher.ts";
@@ -264,8 +264,9 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     }
   }
 
-  sourceRules(ns: Netns): readonly Rule[] {
-    return this.#namespaces.get(ns).route().dump("list rules", dumpRules).filter(isSourceRule).map(decodeRule);
+  routingRules(ns: Netns): readonly ListedRule[] {
+    const messages = this.#namespaces.get(ns).route().dump("list rules", dumpRules);
+    return messages.flatMap((message) => decodeListedRule(message) ?? []);
   }
 
   trackedConnections(ns: Netns): readonly TrackedConnection[] {

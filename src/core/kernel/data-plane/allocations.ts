@@ -33,7 +33,7 @@ export const marks = {
   closed: { where: ["host"], on: "packet", ...bits(0x01000600), purpose: "The host would not forward this packet without Weft. It is dropped unless a rule in iptables' FORWARD accepts it" },
   reversed: { where: ["host", "overlay"], on: "connection", ...bits(0x10000000), purpose: "Tracking began with a packet from the server" },
   reportedEarly: { where: ["host"], on: "connection", ...bits(0x20000000), purpose: "Network policy has reported the first packet before translation" },
-  sourceRouted: { where: ["host"], on: "connection", ...bits(0x40000000), purpose: "A client of a published port connected to an address that has routing rules of its own" },
+  sourceRouted: { where: ["host"], on: "connection", ...bits(0x40000000), purpose: "A client of a published port connected to an address whose replies the host's rules route otherwise than a container's" },
   hairpin: { where: ["host"], on: "connection", ...bits(0x80000000), purpose: "A container called a node's `weft.public-address`" },
   calledAddress: { where: ["host"], on: "packet", value: 0x01001000, mask: 0x01001000, data: 0x7f, purpose: "Which of those addresses it used, or 0 for the host's own connections. A forwarded packet loses it after routing" },
   // compat: dockerd's number, which is also the reqid of IPsec states (reference: network-data-plane 3.4)
@@ -63,6 +63,9 @@ export const routingTables = {
   // The rule comes after the main table.
   meshIpv6: { where: ["container"], id: 0x57000000, firstRule: 40_000, ruleCount: 1, purpose: "Replies to IPv6 clients of the mesh, in a task without a default route" },
 } as const satisfies Record<string, RoutingTable>;
+
+/** From this priority on, the host has copies of its routing rules for the replies of published ports. Only a jump leads there. */
+export const firstReplyRule = 1_000_000_000;
 
 /** Reserved addresses (RFC 1112 s4) that Weft uses as sources inside its own networks. */
 export const sourceRanges = {
@@ -142,7 +145,7 @@ export const nftTables = {
     postrouting: { type: "nat", hook: "postrouting", priority: srcnat - 1, purpose: "Translates local clients of published ports, and networks that have a source address of their own" },
     outgoing: { type: "nat", hook: "postrouting", priority: srcnat + 1, purpose: "Masquerades what iptables has not translated" },
   } },
-  replies: { name: "weft-replies", where: ["host"], when: "if the host has `ip rule from ADDRESS`", chains: {
+  replies: { name: "weft-replies", where: ["host"], when: "if the host has `ip rule` with `from` or `iif`", chains: {
     called: { hook: "prerouting", priority: dstnat - 5, purpose: "Marks a first packet with its destination address" },
     translated: { hook: "prerouting", priority: dstnat + 10, purpose: "Repeats that mark for connections to published ports" },
     routed: { hook: "forward", priority: beforeOthers, purpose: "Removes that mark before other firewalls see it" },

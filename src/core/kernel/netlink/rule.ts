@@ -1,5 +1,5 @@
 import { ipFromBytes, ipToBytes } from "../../../lib/base/ip.ts";
-import type { Rule } from "../model.ts";
+import type { ListedRule, Rule } from "../model.ts";
 import { MessageBuilder, type NetlinkMessage, splitPayload } from "./codec.ts";
 import { flags } from "./socket.ts";
 
@@ -11,8 +11,11 @@ const FRA = {
   DST: 1,
   SRC: 2,
   IIFNAME: 3,
+  GOTO: 4,
   PRIORITY: 6,
   FWMARK: 10,
+  TUN_ID: 12,
+  SUPPRESS_IFGROUP: 13,
   SUPPRESS_PREFIXLEN: 14,
   TABLE: 15,
   FWMASK: 16,
@@ -22,9 +25,13 @@ const FRA = {
   IP_PROTO: 22,
   SPORT_RANGE: 23,
   DPORT_RANGE: 24,
+  DSCP: 25,
+  FLOWLABEL: 26,
 } as const;
-const FR_ACT_TO_TBL = 1;
+const FR_ACT = { lookup: 1, goto: 2, nop: 3, unreachable: 7 } as const;
 const FIB_RULE_INVERT = 2;
+const FIB_RULE_UNRESOLVED = 4;
+const unset = 0xffffffff;
 const AF_INET = 2;
 const AF_INET6 = 10;
 
@@ -55,7 +62,7 @@ function ruleMessage(type: number, extraFlags: number, rule: Rule): MessageBuild
         0,
         0,
         0,
-        FR_ACT_TO_TBL,
+        FR_ACT[rule.action?.kind ?? "lookup"],
         0,
         0,
         0,
@@ -70,6 +77,8 @@ function ruleMessage(type: number, extraFlags: number, rule: Rule): MessageBuild
   // A range is its first and its last port, u16 each.
   if (sourcePort !== undefined) message.u32(FRA.SPORT_RANGE, sourcePort * 0x10001);
   if (destinationPort !== undefined) message.u32(FRA.DPORT_RANGE, destinationPort * 0x10001);
+  if (rule.suppressPrefixLength !== undefined) message.u32(FRA.SUPPRESS_PREFIXLEN, rule.suppressPrefixLength);
+  if (rule.action?.kind === "goto") message.u32(FRA.GOTO, rule.action.priority);
   return message.u32(FRA.TABLE, table);
 }
 
@@ -80,6 +89,8 @@ export function decodeRule(message: NetlinkMessage): Rule {
   const source = attributes.sized(FRA.SRC, 4, 16);
   const destination = attributes.sized(FRA.DST, 4, 16);
   const protocol = attributes.u8(FRA.IP_PROTO);
+  const suppressPrefixLength = attributes.u32(FRA.SUPPRESS_PREFIXLEN) ?? unset;
+  const target = attributes.u32(FRA.GOTO);
   return {
     ...(fixed.getUint8(0) === AF_INET6 && { family: 6 }),
     ...(protocol !== undefined && { protocol }),
@@ -88,33 +99,53 @@ export function decodeRule(message: NetlinkMessage): Rule {
     ...(destination !== undefined && { destination: { address: ipFromBytes(destination), prefix: fixed.getUint8(1) } }),
     ...(from !== undefined && { sourcePort: from & 0xffff }),
     ...(to !== undefined && { destinationPort: to & 0xffff }),
+    ...(suppressPrefixLength !== unset && { suppressPrefixLength }),
+    ...(target !== undefined && { action: { kind: "goto", priority: target } }),
+    ...(fixed.getUint8(7) === FR_ACT.unreachable && { action: { kind: "unreachable" } }),
     table: attributes.u32(FRA.TABLE) ?? fixed.getUint8(4),
     priority: attributes.u32(FRA.PRIORITY) ?? 0,
   };
 }
 
-/** Whether the rule sends all that the host's programs send from some addresses, to all or some others, to a table. */
-export function isSourceRule(message: NetlinkMessage): boolean {
+/** Decodes anybody's rule. Undefined for those of other families than IPv4 and IPv6. @throws {DecodeError} */
+export function decodeListedRule(message: NetlinkMessage): ListedRule | undefined {
   const { fixed, attributes } = splitPayload(message, "fib_rule_hdr", 12);
-  const narrowing = [
-    FRA.FWMASK,
-    FRA.OIFNAME,
-    FRA.L3MDEV,
-    FRA.UID_RANGE,
-    FRA.IP_PROTO,
-    FRA.SPORT_RANGE,
-    FRA.DPORT_RANGE,
-  ];
-  const [family, sourcePrefix, tos, action] = [0, 2, 3, 7].map((offset) => fixed.getUint8(offset));
-  const unset = 0xffffffff;
-  return (
-    (family === AF_INET || family === AF_INET6) &&
-    sourcePrefix !== 0 &&
-    tos === 0 &&
-    action === FR_ACT_TO_TBL &&
-    (fixed.getUint32(8, true) & FIB_RULE_INVERT) === 0 &&
-    (attributes.string(FRA.IIFNAME) ?? "lo") === "lo" &&
-    (attributes.u32(FRA.SUPPRESS_PREFIXLEN) ?? unset) === unset &&
-    narrowing.every((type) => attributes.bytes(type) === undefined)
-  );
+  if (fixed.getUint8(0) !== AF_INET && fixed.getUint8(0) !== AF_INET6) return undefined;
+
+  const rule = decodeRule(message);
+  const { family = 4, priority, source, mark, destination, protocol, destinationPort } = rule;
+  const ruleFlags = fixed.getUint32(8, true);
+  const has = (type: number) => attributes.bytes(type) !== undefined;
+  // A range of user ids is its first and its last one, u32 each.
+  const isForRoot =
+    attributes
+      .bytes(FRA.UID_RANGE)
+      ?.subarray(0, 4)
+      .every((byte) => byte === 0) ?? true;
+  const needsMark = ((mark ?? 0) & (attributes.u32(FRA.FWMASK) ?? unset)) !== 0;
+  const hasPortRange = (attributes.u32(FRA.DPORT_RANGE) ?? 0) >>> 16 !== (destinationPort ?? 0);
+  const hasTos = fixed.getUint8(3) !== 0;
+  return {
+    family,
+    priority,
+    isInverted: (ruleFlags & FIB_RULE_INVERT) !== 0,
+    source,
+    inputLink: attributes.string(FRA.IIFNAME),
+    mark,
+    matchesUnmarked: isForRoot && !needsMark && ![FRA.OIFNAME, FRA.L3MDEV, FRA.TUN_ID].some(has),
+    packet: {
+      ...(destination !== undefined && { destination }),
+      ...(protocol !== undefined && { protocol }),
+      ...(destinationPort !== undefined && { destinationPort }),
+    },
+    isOpaque: hasPortRange || hasTos || [FRA.SPORT_RANGE, FRA.SUPPRESS_IFGROUP, FRA.DSCP, FRA.FLOWLABEL].some(has),
+    action: (ruleFlags & FIB_RULE_UNRESOLVED) === 0 ? actionOf(rule, fixed.getUint8(7)) : undefined,
+  };
+}
+
+/** `blackhole` and `prohibit` differ from `unreachable` only in the error that the sender gets. */
+function actionOf({ table, suppressPrefixLength, action }: Rule, code: number): ListedRule["action"] {
+  if (code === FR_ACT.nop) return undefined;
+  if (code !== FR_ACT.lookup) return action ?? { kind: "unreachable" };
+  return { kind: "lookup", lookup: { table, ...(suppressPrefixLength !== undefined && { suppressPrefixLength }) } };
 }

@@ -3,12 +3,13 @@ import type { Cidr } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
 import type { Kernel } from "../../kernel/mod.ts";
-import { replyObjects } from "./reply-rules.ts";
+import { isReplyRule, replyObjects } from "./reply-rules.ts";
 
 interface ReplyRoutingDeps {
-  readonly kernel: Pick<Kernel, "reconcile" | "links" | "sourceRules" | "watchAddresses" | "watchRules">;
+  readonly kernel: Pick<Kernel, "reconcile" | "links" | "routingRules" | "watchAddresses" | "watchRules">;
   /** The subnets to which the host translates published ports. */
   readonly subnets: () => readonly Cidr[];
+  readonly bridges: () => readonly string[];
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -50,13 +51,14 @@ export class ReplyRouting implements AsyncDisposable {
   }
 
   #apply(signal: AbortSignal): Promise<void> {
-    const { kernel, subnets } = this.#deps;
-    const rules = kernel.sourceRules("host");
-    if (rules.length === 0) return kernel.reconcile(unit, [], signal);
+    const { kernel, subnets, bridges } = this.#deps;
+    const rules = kernel.routingRules("host").filter((rule) => !isReplyRule(rule));
+    const looksAtSenders = rules.some(({ source, inputLink }) => source !== undefined || inputLink !== undefined);
+    if (!looksAtSenders) return kernel.reconcile(unit, [], signal);
     const addresses = kernel
       .links("host")
       .flatMap((link) => link.addresses.map(({ address }) => ({ link: link.name, address, isOurs: link.isOurs })));
-    const host = { rules, addresses, subnets: subnets() };
+    const host = { rules, addresses, subnets: subnets(), bridges: bridges() };
     return kernel.reconcile(unit, [...replyObjects(4, host), ...replyObjects(6, host)], signal);
   }
 }

@@ -1,15 +1,25 @@
 /*
- * Routes the replies of published ports like those of the host's programs, on hosts with `ip rule from ADDRESS`. Such a
- * rule misses a reply, which still has the container's address while it is routed. So the reply gets a mark for the
- * address that was called, and the rule gets a copy for that mark. Pure.
+ * Routes the replies of published ports like those of the host's programs, on hosts whose rules tell them apart, such as
+ * `ip rule from ADDRESS` or `not iif lo`. While a reply is routed, it has the container's address and comes from a bridge.
+ * So it gets a mark for the address that was called, and jumps to a copy of the rules as they are for that address. Pure.
  */
-import { type Cidr, contains, familyOf, formatCidr, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts";
+import {
+  type Cidr,
+  contains,
+  familyOf,
+  formatCidr,
+  type IpAddress,
+  type IpFamily,
+  isSpecial,
+} from "../../../lib/base/ip.ts";
 import {
   addMark,
   baseChain,
+  firstReplyRule,
   hasMark,
   hex,
   type KernelObject,
+  type ListedRule,
   marks,
   nftLines,
   nftTables,
@@ -17,13 +27,12 @@ import {
   removeMark,
 } from "../../kernel/mod.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
+import { asForHost, type Forwarded, tellsApart } from "./host-replies.ts";
 
-export interface HostRouting {
-  /** The administrator's rules that select a table by the source address. */
-  readonly rules: readonly Rule[];
+export interface HostRouting extends Forwarded {
+  /** All rules but those of this file. */
+  readonly rules: readonly ListedRule[];
   readonly addresses: readonly { readonly link: string; readonly address: IpAddress; readonly isOurs: boolean }[];
-  /** The subnets from which replies come. */
-  readonly subnets: readonly Cidr[];
 }
 
 /** Addresses that the same tables route. */
@@ -37,17 +46,39 @@ interface Group {
 const ownCall = marks.calledAddress.value;
 const mainTable = 254;
 
+export function isReplyRule({ mark = 0 }: ListedRule): boolean {
+  return (mark & ~marks.calledAddress.data) === ownCall;
+}
+
 /** @throws {RangeError} if the marks do not suffice. */
-export function replyObjects(family: IpFamily, host: HostRouting): readonly KernelObject[] {
-  const groups = groupsOf(family, host);
-  const subnets = host.subnets.filter(({ address }) => familyOf(address) === family);
-  if (groups.length === 0 || subnets.length === 0) return [];
-  // Requests have the mark too, for the check of the reverse path. The source keeps the copies from routing them.
-  const copies = groups.flatMap(({ mark, rules }) =>
-    rules.flatMap((rule) => subnets.map((source) => ({ ...rule, source, mark }))),
+export function replyObjects(family: IpFamily, all: HostRouting): readonly KernelObject[] {
+  const subnets = all.subnets.filter(({ address }) => familyOf(address) === family);
+  const host = { ...all, subnets, rules: all.rules.filter((rule) => rule.family === family) };
+  const routed = host.addresses
+    .filter(({ address }) => familyOf(address) === family && !isSpecial(address))
+    .filter(({ address }) => !subnets.some((subnet) => contains(subnet, address)))
+    .filter(({ address }) => host.rules.some((rule) => tellsApart(rule, address, host)));
+  if (routed.length === 0 || subnets.length === 0) return [];
+
+  // The replies leave the host's rules before the first that tells them apart, and before any that could jump past them.
+  const first = host.rules.find(
+    (rule) => rule.action?.kind === "goto" || routed.some(({ address }) => tellsApart(rule, address, host)),
   );
-  const priority = Math.max(0, Math.min(...groups.flatMap(({ rules }) => rules.map((rule) => rule.priority))) - 1);
-  const ownCalls = subnets.map((destination) => ({ family, destination, mark: ownCall, table: mainTable, priority }));
+  const priority = Math.max(0, (first?.priority ?? 0) - 1);
+  const groups = groupsOf(
+    routed,
+    host.rules.filter((rule) => rule.priority >= priority),
+  );
+
+  const jump = { family, table: 0, action: { kind: "goto", priority: firstReplyRule }, priority } as const;
+  const copies = groups.flatMap(({ mark, rules }) => [
+    ...rules.map((rule) => ({ ...rule, family, mark })),
+    ...subnets.map((source) => ({ ...jump, source, mark })),
+  ]);
+  // Requests have the mark too, for the check of the reverse path. They must reach the bridges, whatever the rules say.
+  const toBridges = [ownCall, ...groups.map(({ mark }) => mark)].flatMap((mark) =>
+    subnets.map((destination) => ({ family, destination, mark, table: mainTable, priority })),
+  );
   const checked = [...groups.flatMap(({ addresses }) => addresses), ...host.addresses.filter(({ isOurs }) => isOurs)];
   const links = new Set(
     family === 4 ? checked.flatMap(({ link, address }) => (familyOf(address) === 4 ? link : [])) : [],
@@ -58,7 +89,7 @@ export function replyObjects(family: IpFamily, host: HostRouting): readonly Kern
     body: tableBody(family, groups, subnets),
   };
   return [
-    ...[...copies, ...ownCalls].map((rule): KernelObject => ({ kind: "rule", ns: "host", rule })),
+    ...[...copies, ...toBridges].map((rule): KernelObject => ({ kind: "rule", ns: "host", rule })),
     ...[...links].map(
       (link): KernelObject => ({ kind: "sysctl", ns: "host", key: `net/ipv4/conf/${link}/src_valid_mark`, value: "1" }),
     ),
@@ -66,14 +97,8 @@ export function replyObjects(family: IpFamily, host: HostRouting): readonly Kern
   ];
 }
 
-function groupsOf(family: IpFamily, { rules, addresses, subnets }: HostRouting): readonly Group[] {
-  const routed = addresses
-    .filter(({ address }) => familyOf(address) === family && !subnets.some((subnet) => contains(subnet, address)))
-    .map((own) => {
-      const matching = rules.flatMap(({ source, ...rule }) => (source && contains(source, own.address) ? rule : []));
-      return { ...own, rules: [...new Map(matching.map((rule) => [JSON.stringify(rule), rule])).values()] };
-    })
-    .filter((own) => own.rules.length > 0);
+function groupsOf(addresses: HostRouting["addresses"], rules: readonly ListedRule[]): readonly Group[] {
+  const routed = addresses.map((own) => ({ ...own, rules: asForHost(rules, own.address, firstReplyRule) }));
   const groups = [...Map.groupBy(routed, (own) => JSON.stringify(own.rules)).values()];
   const { value, data } = marks.calledAddress;
   if (groups.length > data) {
@@ -96,8 +121,14 @@ function tableBody(family: IpFamily, groups: readonly Group[], subnets: readonly
   const setOwn = `meta mark 0 meta mark set ${hex(ownCall)}`;
   const isFromOutside = `${hasMark("meta", marks.calledAddress)} meta mark != ${hex(ownCall)}`;
   const isContainersCall = `ct state new ${ip} daddr ${own} ${ip} saddr { ${subnets.map(formatCidr).join(", ")} }`;
+  const isFirst = "ct state new meta mark 0";
+  const suppressesRoutes = groups.some(({ rules }) => rules.some((rule) => rule.suppressPrefixLength !== undefined));
   return nftLines([
-    baseChain(nftTables.replies, "called", [`ct state new meta mark 0 fib saddr . iif oif exists ${setMark}`]),
+    baseChain(nftTables.replies, "called", [
+      `${isFirst} fib saddr . iif oif exists ${setMark}`,
+      // In IPv6 that lookup can ignore `suppress_prefixlength`. So the link that has the address counts too.
+      family === 6 && suppressesRoutes && `${isFirst} fib daddr . iif type local ${setMark}`,
+    ]),
     baseChain(nftTables.replies, "translated", [
       `ct status dnat ct mark { 0, ${hex(marks.reportedEarly.value)} } ${isFromOutside} ${addMark("ct", marks.sourceRouted)}`,
       `${hasMark("ct", marks.sourceRouted)} ${setMark}`,

@@ -17,7 +17,7 @@ export type PortsPart = ReturnType<typeof wirePorts>;
 export function wirePorts(parts: Host & PortsPartOptions & FirewallPart) {
   const { forwardRules, admittedReturns, hostBridges, listeners = systemListeners } = parts;
   const hostPorts = new HostPorts({ ...parts, listeners, ephemeral: ephemeralPorts(), maxOpenFiles: openFileLimit() });
-  const replyRouting = new ReplyRouting({ ...parts, subnets: hostBridges.subnets });
+  const replyRouting = new ReplyRouting({ ...parts, subnets: hostBridges.subnets, bridges: hostBridges.names });
   const movedAddresses = new MovedAddresses({ ...parts, subnets: hostBridges.subnets });
   const bridgesChanged = async (signal: AbortSignal) => {
     await forwardRules.bridgesChanged(signal);

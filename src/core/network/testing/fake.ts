@@ -129,7 +129,7 @@ function withSockets(kernel: Kernel, openSocket: Kernel["openSocket"] = () => op
     watchAddresses: (ns, listener, isWanted) => kernel.watchAddresses(ns, listener, isWanted),
     watchLinks: (ns, isWanted, listener) => kernel.watchLinks(ns, isWanted, listener),
     watchPacketLog: (ns, group, listener) => kernel.watchPacketLog(ns, group, listener),
-    sourceRules: (ns) => kernel.sourceRules(ns),
+    routingRules: (ns) => kernel.routingRules(ns),
     trackedConnections: (ns) => kernel.trackedConnections(ns),
     conntrackUsage: (ns) => kernel.conntrackUsage(ns),
     watchRules: (ns, listener) => kernel.watchRules(ns, listener),

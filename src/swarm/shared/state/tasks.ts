@@ -54,7 +54,7 @@ export function mayRun(task: Task): boolean {
 }
 
 /**
- * Of a slot's tasks, the one that has had its addresses last. That is the one that has changed last, and not the newest:
+ * Finds the task of a slot that has had its addresses last. That is the one that has changed last, and not the newest:
  * an old task outlasts a successor that fails beside it.
  */
 export function lastAddressed(tasks: readonly Task[]): Task | undefined {

@@ -26,7 +26,76 @@ const neighbours = `table inet neighbours {
   }
 }`;
 
+/** Rules that send containers' packets to table 2022, which leads nowhere, and spare the replies of the host's servers. */
+const divertingRules: Readonly<Record<string, readonly string[]>> = {
+  "all that is forwarded": ["priority 9003 not iif lo lookup 2022"],
+  "mihomo's": [
+    "priority 9000 iif tun0 goto 9010",
+    "priority 9001 lookup 2022 suppress_prefixlength 0",
+    "priority 9002 not dport 53 lookup main suppress_prefixlength 0",
+    "priority 9003 not iif lo lookup 2022",
+    "priority 9010 nop",
+  ],
+  "by containers' addresses": ["priority 1 from 172.16.0.0/12 lookup 2022", "priority 1 from fc00::/7 lookup 2022"],
+  "behind a jump": ["priority 100 iif lo goto 32766", "priority 200 prohibit"],
+};
+
 inOwnMachine(import.meta.filename, () => {
+  test("rules that divert containers' packets do not divert the replies of published ports", async (t) => {
+    await using world = await MeshWorld.open(1);
+    const host = world.host(1);
+    // The clients are behind a router, because mihomo's rules spare the host's own subnets.
+    const [{ source }, { source: source6 }] = families;
+    shell(`set -e; ip -n outside${world.serial} addr add ${source} dev eth0
+      ip -n outside${world.serial} addr add ${source6} dev eth0 nodad`);
+    host.sh(`set -e; sysctl -w net.ipv4.conf.all.rp_filter=1
+      ip route add default via ${world.outsideAddress}; ip route add default via ${world.outsideIpv6}
+      ip link add tun0 type veth peer name tun1; ip link set tun0 up; ip link set tun1 up
+      ip route add default dev tun0 table 2022; ip -6 route add default dev tun0 table 2022`);
+    await world.setIngress();
+    await runBoth(world, host, { ...web, directIpv6: true });
+    await serve(world, await world.container(host, 8081));
+    const targets = [
+      { ip: host.address, port: 8080, source },
+      { ip: host.address, port: 8081, source },
+      { ip: host.ipv6, port: 8080, source: source6 },
+    ];
+    const othersLeaveDirectly = () =>
+      /dev eth0/.test(host.sh(`ip route get ${source} from 172.17.0.9 iif docker0 2>&1 || :`));
+
+    for (const [name, rules] of Object.entries(divertingRules)) {
+      const change = (verb: string) => {
+        for (const rule of rules) {
+          if (!rule.includes("::")) host.sh(`ip -4 rule ${verb} ${rule}`);
+          if (!rule.includes(".")) host.sh(`ip -6 rule ${verb} ${rule}`);
+        }
+      };
+      await t.test(name, async (t) => {
+        assert.ok(othersLeaveDirectly());
+        change("add");
+        t.after(async () => {
+          change("del");
+          await eventually("the copies are gone", () => !/fwmark/.test(host.sh("ip -4 rule; ip -6 rule")));
+        });
+        await eventually(
+          "weftd has seen the rules",
+          () => host.sh("nft list tables").match(/weft-replies/g)?.length === 2,
+        );
+
+        for (const target of targets) {
+          using line = await dial(world, world.outside, { ...target, timeoutMs: 20_000 }).catch((cause: unknown) => {
+            throw new Error(`no reply from ${JSON.stringify(target)}:\n${host.sh("ip -4 rule; ip -6 rule")}`, {
+              cause,
+            });
+          });
+          assert.equal(line.client, target.source);
+          assert.equal(await line.drain("big"), bigBytes);
+        }
+        assert.equal(othersLeaveDirectly(), false, "the rules still divert other packets of containers");
+      });
+    }
+  });
+
   for (const obeysInput of [false, true]) {
     test(`a second interface with its own routing table, ${obeysInput ? "with ports that obey input rules" : "with ports that bypass them"}`, async () => {
       await using world = await MeshWorld.open(1, [{ publishedPortsObeyInput: obeysInput }]);
