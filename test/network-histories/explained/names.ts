@@ -58,6 +58,15 @@ export const nameRules: readonly Rule[] = [
     when: ({ key }, { ours }) => ours.facts.get(`name ${callerOf({ key })} asks ${outsideName} A`) === "SERVFAIL",
   },
   {
+    why: "a task gets its own address for its service's name while no other slot serves, so that it can bind to that name",
+    key: /^name s\d asks /,
+    when: (difference) => {
+      const own = `${callerOf(difference)}@`;
+      const withVirtualIp = difference.ours?.replaceAll(new RegExp(`(?<!vip-)${own}`, "g"), `vip-${own}`);
+      return withVirtualIp === difference.theirs;
+    },
+  },
+  {
     why: "after a rename, dockerd lists DNS names for networks that have none",
     key: /^dns-names c\d@(bridge|none)$/,
     ours: /^$/,
