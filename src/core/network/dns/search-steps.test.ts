@@ -63,3 +63,19 @@ test("a flood of searches pushes out the oldest", () => {
   for (let i = 0; i < 1024; i++) steps.begin(queryFor(`n${i}`), { name: `n${i}`, code: rcode.noError }, 0);
   assert.deepEqual([isDenied(steps, queryFor("db.one.test")), isDenied(steps, queryFor("n0.one.test"))], [false, true]);
 });
+
+test("a client that keeps asking and never searches costs only the queries of its last 2 s", () => {
+  const steps = new SearchSteps();
+  for (let now = 0; now <= 60_000; now += 1000) steps.begin(queryFor("db"), { name: "db", code: rcode.nameError }, now);
+  const denied = [1, 2, 3].map(() => isDenied(steps, queryFor("db.one.test"), { now: 60_500 }));
+  assert.deepEqual(denied, [true, true, false]);
+});
+
+test("a client that keeps searching is denied each time, and only once", () => {
+  const steps = new SearchSteps();
+  for (let now = 0; now <= 10_000; now += 700) {
+    steps.begin(queryFor("db"), { name: "db", code: rcode.nameError }, now);
+    const denied = [1, 2].map(() => isDenied(steps, queryFor("db.one.test"), { now: now + 1 }));
+    assert.deepEqual(denied, [true, false], `at ${now} ms`);
+  }
+});

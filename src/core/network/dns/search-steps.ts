@@ -6,7 +6,7 @@ import type { Query, Rcode } from "../../../lib/wire/dns/mod.ts";
 
 /** A client's next query follows at once, unless the machine is overloaded. */
 const searchTimeoutMs = 2000;
-/** A container that has more searches under way loses its oldest. */
+/** A container that has more searches under way, for different names or for one, loses its oldest. */
 const maxSearches = 1024;
 
 /**
@@ -17,9 +17,11 @@ export const stepHoldMs = 10;
 
 /** The searches that have begun with equal queries for one name. */
 interface Searches {
-  begun: number;
+  /** The times at which those under way have begun. The oldest is first. */
+  readonly begunAt: Instant[];
+  /** The number of earlier ones. Their steps are no longer expected, because many clients never take them. */
+  ended: number;
   code: Rcode;
-  lastBegunAt: Instant;
   /** By search domain: the steps that have come, and those among them whose answer waits. */
   readonly steps: Map<string, { taken: number; held: number }>;
 }
@@ -41,13 +43,12 @@ export class SearchSteps {
     const key = keyOf(query, name);
     const searches = this.#current(key, now);
     if (searches !== undefined) {
-      searches.begun += 1;
+      searches.begunAt.push(now);
       searches.code = code;
-      searches.lastBegunAt = now;
       return;
     }
 
-    this.#searches.set(key, { begun: 1, code, lastBegunAt: now, steps: new Map() });
+    this.#searches.set(key, { begunAt: [now], ended: 0, code, steps: new Map() });
     const [oldest] = this.#searches.keys();
     if (oldest !== undefined && this.#searches.size > maxSearches) this.#searches.delete(oldest);
   }
@@ -64,9 +65,10 @@ export class SearchSteps {
       if (searches === undefined) continue;
 
       // A client asks as often as the list has the domain.
-      const expected = searches.begun * suffixes.filter((other) => other === suffix).length;
+      const perSearch = suffixes.filter((other) => other === suffix).length;
       const step = searches.steps.getOrInsert(suffix, { taken: 0, held: 0 });
-      if (step.taken < expected) {
+      step.taken = Math.max(step.taken, searches.ended * perSearch);
+      if (step.taken < (searches.ended + searches.begunAt.length) * perSearch) {
         step.taken += 1;
         step.held += 1;
         return { code: searches.code, hold: { [Symbol.dispose]: () => void step.held-- } };
@@ -78,7 +80,15 @@ export class SearchSteps {
 
   #current(key: string, now: Instant): Searches | undefined {
     const searches = this.#searches.get(key);
-    if (searches === undefined || now - searches.lastBegunAt <= searchTimeoutMs) return searches;
+    if (searches === undefined) return undefined;
+
+    const { begunAt } = searches;
+    while (now - (begunAt[0] ?? now) > searchTimeoutMs || begunAt.length > maxSearches) {
+      begunAt.shift();
+      searches.ended += 1;
+    }
+    if (begunAt.length > 0) return searches;
+
     this.#searches.delete(key);
     return undefined;
   }
