@@ -69,6 +69,28 @@ test("a request for a fixed address waits until that is given back", async (t) =
   assert.equal(await claimed, undefined);
 });
 
+test("after a reboot, a container waits until the attachment with its own address is given back", async (t) => {
+  const claims = new Claims({ detach: async () => {}, clock: systemClock, log: silentLog });
+  const claimWith = (network: string) =>
+    claims.claim({ ...wanted, formerAddresses: [{ network, address: "10.0.1.7" }] }, t.signal);
+  claims.setListed([attachment("old")]);
+  await claims.keepOnly(new Set(), t.signal);
+
+  const claimed = claimWith("n1");
+  assert.equal(await Promise.race([claimed, nextTurn("waits")]), "waits");
+  assert.equal(await claimWith("another network"), undefined);
+  claims.setListed([]);
+  assert.equal(await claimed, undefined);
+});
+
+test("a container that restarts does not wait for an attachment that the manager has deleted", async (t) => {
+  const { claims, signal } = open(t);
+  claims.setListed([attachment("old")]);
+  await claims.releaseNow("old", signal);
+  const claimed = claims.claim({ ...wanted, formerAddresses: [{ network: "n1", address: "10.0.1.7" }] }, signal);
+  assert.equal(await Promise.race([claimed, nextTurn("waits")]), undefined);
+});
+
 test("an attachment whose grant did not arrive is given back when the container has stopped asking", async (t) => {
   const { claims, detached } = open(t);
   claims.setListed([]);

@@ -10,6 +10,8 @@ export interface WantedAttachment {
   readonly containerId: string;
   readonly target: string;
   readonly addresses: readonly string[];
+  /** The addresses that belong to the container, each with its network's id. */
+  readonly formerAddresses?: readonly { readonly network: string; readonly address: string }[];
 }
 
 export interface ClaimsOptions {
@@ -82,7 +84,7 @@ export class Claims {
 
   /**
    * Takes an attachment that the manager has for this request already. If there is none, this waits until the addresses
-   * that are wanted are free, as far as this node is giving them back.
+   * that the container wants or owns are free, as far as this node is giving them back.
    */
   async claim(wanted: WantedAttachment, signal: AbortSignal): Promise<string | undefined> {
     for (;;) {
@@ -95,10 +97,18 @@ export class Claims {
         this.use(own.id);
         return own.id;
       }
-      const isConflicting = (task: Task) => this.#isUnwanted(task) && wanted.addresses.some((ip) => has(task, ip));
-      if (this.#listed !== undefined && !onNetwork.some(isConflicting)) return undefined;
+      if (this.#listed !== undefined && !onNetwork.some((task) => this.#isInTheWay(task, wanted))) return undefined;
       await this.#changed.wait(signal);
     }
+  }
+
+  #isInTheWay(task: Task, { addresses, formerAddresses = [] }: WantedAttachment): boolean {
+    if (!this.#isUnwanted(task)) return false;
+    if (addresses.some((ip) => has(task, ip))) return true;
+
+    // The leader would give the container another address. An ordinary restart need not wait for the next list.
+    const isHeld = this.#uses.get(task.id) !== "deleted";
+    return isHeld && formerAddresses.some(({ network, address }) => isOn(task, network) && has(task, address));
   }
 
   use(attachmentId: string): void {
