@@ -1,7 +1,7 @@
 import { type KeyedMutex, withSignal } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { runAll } from "../../../lib/base/errors.ts";
-import type { Cidr, IpAddress } from "../../../lib/base/ip.ts";
+import { type Cidr, familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { SocketAddress } from "../../../lib/base/socket-table.ts";
 import type { Kernel, Netns } from "../../kernel/mod.ts";
@@ -18,7 +18,7 @@ import type { SettingsUpdate } from "../model/service-settings.ts";
 import type { ContainerAddress } from "../model/swarm.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import type { KnownNetworks } from "../networks/catalogue/known-networks.ts";
-import { containerAddressOf } from "../networks/ipam/leases.ts";
+import { containerAddressOf, type Lease } from "../networks/ipam/leases.ts";
 import type { LocalNetworks } from "../networks/local/local-networks.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
 import type { HostPorts, ServicePorts } from "../portmapping/host-ports.ts";
@@ -194,13 +194,12 @@ export class HostNodeNetworks implements NodeNetworks {
   containerAddresses(): ReturnType<NodeNetworks["containerAddresses"]> {
     const { catalogue } = this.#deps;
     const isOwn = (network: Network | undefined) => network !== undefined && !isOfSwarm(network);
-    const idle = catalogue.leases
-      .all()
-      .filter(({ networkId }) => !isOwn(catalogue.network(networkId)))
-      .map(containerAddressOf)
-      .filter(
-        ({ network, address }) => catalogue.network(network) === undefined || !catalogue.takenOn(network).has(address),
-      );
+    const isIdle = ({ networkId, address: { address } }: Lease) => {
+      if (familyOf(address) !== 4) return false;
+      const network = catalogue.network(networkId);
+      return network === undefined || (isOfSwarm(network) && !catalogue.takenOn(networkId).has(address));
+    };
+    const idle = catalogue.leases.toReport(isIdle).map(containerAddressOf);
     const fixed = catalogue.leases
       .fixedRequests()
       .filter(({ network }) => ![catalogue.network(network), ...catalogue.named(network)].some(isOwn))

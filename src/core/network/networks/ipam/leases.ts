@@ -24,6 +24,8 @@ type LeaseListener = (lease: Lease, change: "put" | "delete") => void;
 
 /** Compose removes all of a project's old containers before it starts a new one. This is two full dual-stack bridges. */
 const maxLeftBehind = 4096;
+/** The leader treats all idle addresses alike, so those of many removed containers would put a stopped one's at risk. */
+const maxReportedLeftBehind = 16;
 
 export class Leases {
   readonly #onChange: LeaseListener;
@@ -104,12 +106,12 @@ export class Leases {
     return [...this.#of(containerId), ...ofPredecessors.reverse()];
   }
 
-  /** All leases: those of existing containers, and then those of removed ones, the latest first. */
-  all(): readonly Lease[] {
+  /** The idle leases that a swarm's leader should keep clear of: those of existing containers, and the latest of removed ones. */
+  toReport(isIdle: (lease: Lease) => boolean): readonly Lease[] {
     const ofExisting = [...this.#byContainer.keys()]
       .flatMap((id) => this.#of(id))
-      .filter((lease) => !this.#leftBehind.has(lease));
-    return [...ofExisting, ...[...this.#leftBehind].reverse()];
+      .filter((lease) => !this.#leftBehind.has(lease) && isIdle(lease));
+    return [...ofExisting, ...[...this.#leftBehind].filter(isIdle).slice(-maxReportedLeftBehind)];
   }
 
   /** The requests of all containers that were created with an address. */
