@@ -203,6 +203,17 @@ test("a draining task keeps the names that mean only it, until a successor has t
   }
 });
 
+test("of the replicas that start together, only the first takes the service's name for its own", () => {
+  const virtualIp = parseIp("10.0.0.9");
+  const answers = ["1", "2", "11", "node7"].map((slot) => {
+    // Each is alone on its host, and has not heard of the others yet.
+    const table = openNameTable();
+    table.set("n1", "me", task([`web.${slot}.x`], "10.0.0.2", { names: ["web"], virtualIp, traffic: "starting" }));
+    return table.view(() => [{ ...net("n1", "front"), serviceId: "svc", endpointId: "me" }]).lookup("web", 4);
+  });
+  assert.deepEqual(answers, [ips("10.0.0.2"), [virtualIp], [virtualIp], [virtualIp]]);
+});
+
 test("services without a virtual IP answer with their tasks", () => {
   const table = openNameTable();
   const view = table.view(() => [net("n1", "front")]);

@@ -5,7 +5,7 @@ import type { ServiceTarget } from "../../../lib/wire/dns/mod.ts";
 import type { ServicePort } from "../model/model.ts";
 import { effectsOf } from "../model/task-traffic.ts";
 import { type Claim, isLocalName, type NameRecord, type NameTable, type NameView } from "./dns.ts";
-import { type Answer, canonicalNameOf, hostNameOf, NetworkNames, slotOf } from "./network-names.ts";
+import { type Answer, canonicalNameOf, hostNameOf, NetworkNames, slotOf, virtualIpsOf } from "./network-names.ts";
 import { ReservedNames } from "./reserved-names.ts";
 
 type Networks = Parameters<NameTable["view"]>[0];
@@ -231,9 +231,8 @@ class View implements NameView {
   #addresses(network: ReturnType<Networks>[number], name: string, family: IpFamily): readonly IpAddress[] | undefined {
     const answers = this.#namesOf(network).map((names) => names.lookup(name, network.stack));
     const caller = this.#callerOn(network);
-    if (caller !== undefined && meansOnlyTask(name, caller, answers)) {
-      return caller.addresses.filter((address) => familyOf(address) === family);
-    }
+    const own = caller && addressesOfOwnService(name, caller, answers);
+    if (own !== undefined) return own.filter((address) => familyOf(address) === family);
 
     const [first, second] = answers.map((answer) => answer?.addresses?.[family]);
     if (first === undefined || second === undefined) return first ?? second;
@@ -271,14 +270,24 @@ class View implements NameView {
 }
 
 /**
- * Whether this is a name of the task's service that leads to no other slot. The task then gets its own address, to which
- * a server such as ZooKeeper can bind. Its predecessor does not count, because that may still run during an update.
+ * A task knows the names of its own service from its first query on. Undefined where the usual answers apply.
+ *
+ * While they lead to no other slot, the first slot gets its own address, to which a server such as ZooKeeper can bind. Its
+ * predecessor does not count, because that may still run during an update. Further slots get the virtual IP, because
+ * replicas that start together would otherwise each found a cluster of their own.
  */
-function meansOnlyTask(name: string, task: NameRecord, answers: readonly (Answer | undefined)[]): boolean {
-  if (!task.service?.names.some((own) => own.toLowerCase() === name)) return false;
+function addressesOfOwnService(
+  name: string,
+  task: NameRecord,
+  answers: readonly (Answer | undefined)[],
+): readonly IpAddress[] | undefined {
+  if (!task.service?.names.some((own) => own.toLowerCase() === name)) return undefined;
 
-  const ownSlot = new Set([slotOf(task)]);
-  return answers.every((answer) => answer === undefined || answer.slots.isSubsetOf(ownSlot));
+  const slot = slotOf(task);
+  const isAlone = answers.every((answer) => answer === undefined || answer.slots.isSubsetOf(new Set([slot])));
+  if (!isAlone) return undefined;
+  if (slot.endsWith(".1")) return task.addresses;
+  return task.service.virtualIp === undefined ? undefined : virtualIpsOf(task);
 }
 
 /** A part of a name, and the networks in which it is looked for. */

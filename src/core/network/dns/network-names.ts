@@ -260,6 +260,6 @@ function ownReverseNamesOf(record: NameRecord): readonly ReverseName[] {
   return addresses.map((address) => ({ address, name, task }));
 }
 
-function virtualIpsOf({ service }: NameRecord): readonly IpAddress[] {
+export function virtualIpsOf({ service }: NameRecord): readonly IpAddress[] {
   return [service?.virtualIp, service?.virtualIpv6].filter((address) => address !== undefined);
 }
