@@ -3,6 +3,7 @@ import { givenHostAddress } from "../drivers/parent/host-link.ts";
 import type { Network } from "../model/model.ts";
 import type { Catalogue } from "../networks/catalogue/catalogue.ts";
 import type { AddressClaims } from "../networks/ipam/addresses.ts";
+import type { Lease } from "../networks/ipam/leases.ts";
 
 type Source = Pick<Catalogue, "networks" | "takenOn" | "leases">;
 
@@ -12,10 +13,12 @@ export function addressClaims(catalogue: Source, network: Network, containerId: 
   const onLink = networksOnLink(catalogue, network);
   const isOnLan = parentAttachmentOf(network) !== undefined;
   const ofHost = new Set(isOnLan ? onLink.map(({ spec }) => givenHostAddress(spec)) : []);
+  // Machines that we do not know have the LAN's higher addresses, so removed containers must not push the choice there.
+  const isKept = (lease: Lease | undefined) => lease !== undefined && !(isOnLan && leases.isLeftBehind(lease));
   return {
     isTaken: (address) => ofHost.has(address) || onLink.some(({ id }) => catalogue.takenOn(id).has(address)),
     isFixed: (address) => onLink.some((one) => leases.isFixed(one, address)),
-    isLeased: (address) => onLink.some(({ id }) => leases.at(id, address) !== undefined),
+    isLeased: (address) => onLink.some(({ id }) => isKept(leases.at(id, address))),
     former: leases
       .dueTo(containerId)
       .flatMap(({ networkId, address }) => (networkId === network.id ? address.address : [])),

@@ -99,6 +99,11 @@ export class Leases {
     return this.#byNetwork.get(networkId)?.get(address);
   }
 
+  /** Whether its container has been removed. */
+  isLeftBehind(lease: Lease): boolean {
+    return this.#leftBehind.has(lease);
+  }
+
   /** A container's own leases, and then those of its predecessors. */
   dueTo(containerId: string): readonly Lease[] {
     const name = this.#lessees.get(containerId)?.name;
