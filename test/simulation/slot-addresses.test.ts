@@ -9,6 +9,7 @@ import { NetworkSchema, type Node, type Task } from "../../src/lib/wire/gen/swar
 import { NodeSpec_Availability } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
 import {
   NetworkAttachmentConfigSchema,
+  NodeRole,
   NodeStatus_State,
   TaskState,
   UpdateConfig_UpdateOrder,
@@ -27,6 +28,7 @@ import {
   withReplicas,
 } from "../../src/swarm/manager/orchestrator/testing-specs.ts";
 import { Scheduler } from "../../src/swarm/manager/scheduler/scheduler.ts";
+import { newCapabilities } from "../../src/swarm/shared/node-release.ts";
 import { boundContainerAddresses } from "../../src/swarm/shared/state/container-addresses.ts";
 import type { Draft } from "../../src/swarm/shared/state/objects.ts";
 import { isLive, slotName, stateOf } from "../../src/swarm/shared/state/tasks.ts";
@@ -193,6 +195,23 @@ test("a balancer of dockerd is never given the address of a task that was just s
   const before = Object.values(await swarm.addresses());
   await swarm.world.updateService(swarm.id, withImage("new"));
   assert.equal(new Set([...before, ...Object.values(await swarm.addresses())]).size, 6);
+});
+
+test("no task waits for its predecessor's address while a manager of 0.9.0 could become the leader", async () => {
+  for (const [weftCapabilities, addressCount] of [
+    [[], 6],
+    [[...newCapabilities], 3],
+  ] as const) {
+    const swarm = await openSwarm({ replicas: 3, update: allAtOnce });
+    await swarm.world.changeNode("n1", (node) => ({
+      ...node,
+      role: NodeRole.MANAGER,
+      description: node.description && { ...node.description, weftCapabilities: [...weftCapabilities] },
+    }));
+    const before = Object.values(await swarm.addresses());
+    await swarm.world.updateService(swarm.id, withImage("new"));
+    assert.equal(new Set([...before, ...Object.values(await swarm.addresses())]).size, addressCount);
+  }
 });
 
 test("others get a container's idle address last, and never one that it was created with", async () => {

@@ -1,8 +1,8 @@
 // Whom an overlay's address belongs to while nothing runs with it (docs/decisions/addresses.md). Pure.
 import { type IpAddress, tryParseCidr } from "../../../lib/base/ip.ts";
-import type { Network, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { runsDockerd } from "../../shared/node-release.ts";
+import type { Network, Node, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { NodeRole, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { hasCapability, runsDockerd, runsWeft } from "../../shared/node-release.ts";
 import { addressClaim, idleClaim, requestedClaim, slotClaim } from "../../shared/state/claims.ts";
 import { hasAddressOn } from "../../shared/state/network-nodes.ts";
 import type { Holder } from "../../shared/state/object-records.ts";
@@ -53,7 +53,13 @@ export function slotAddress(view: ClaimsView, task: Task, network: Network): IpA
 function givesWay(view: ClaimsView, earlier: Task, successor: Task): boolean {
   if (!mayRun(earlier)) return !isLive(earlier) || earlier.desiredState > TaskState.COMPLETE;
   const isStopping = isLive(earlier) && earlier.desiredState === TaskState.SHUTDOWN && !isGivenUp(view, earlier);
-  return isStopping && successor.desiredState === TaskState.READY;
+  return isStopping && successor.desiredState === TaskState.READY && !hasOlderManager(view);
+}
+
+/** As the next leader, it would start a waiting task while the earlier one still has their address. */
+function hasOlderManager(view: ClaimsView): boolean {
+  const isOlder = (node: Node) => runsWeft(node) && !hasCapability(node, "slot-addresses");
+  return view.list("node").some((node) => node.role === NodeRole.MANAGER && isOlder(node));
 }
 
 /**
