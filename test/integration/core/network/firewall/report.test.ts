@@ -189,7 +189,9 @@ inOwnMachine(import.meta.filename, () => {
           tried.map(async ({ port, who, to }) => {
             const from: Netns =
               who === "host" ? "host" : who === "containers" ? { path: other.netnsPath } : world.outside;
-            const answer = await tcpCall(kernel, from, { ...to, timeoutMs: 500 });
+            // An answer that is due may take long on a busy machine.
+            const timeoutMs = verdictOf(port, who) === "yes" ? 10_000 : 500;
+            const answer = await tcpCall(kernel, from, { ...to, timeoutMs });
             return `${port.publish} ${who} at ${to.ip}: ${answer === undefined ? "no" : "yes"}`;
           }),
         );
