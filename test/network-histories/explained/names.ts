@@ -67,11 +67,10 @@ export const nameRules: readonly Rule[] = [
     },
   },
   {
-    why: "dockerd forwards the reverse lookup of an address without a name in its own subnets, which fails without a way out",
-    key: /^reverse /,
+    why: "dockerd forwards the reverse lookup of an address on the default bridge, which has no names",
+    key: /^reverse \w+ asks \w+@bridge$/,
     ours: /^NXDOMAIN$/,
     theirs: /^SERVFAIL$/,
-    when: ({ key }, { theirs }) => theirs.facts.get(`name ${callerOf({ key })} asks ${outsideName} A`) === "SERVFAIL",
   },
   {
     why: "after a rename, dockerd lists DNS names for networks that have none",
