@@ -3,7 +3,7 @@
 
 /**
  * The first tier: the files that `./weft test` runs besides the checks and the unit tests. It needs no QEMU and no
- * program that setup_first_tests (tools/setup.sh) does not install. The whole tier may take five minutes on two cores.
+ * program that setup_first_tests (tools/setup.sh) does not install. tools/test-runner/cpu-budgets.ts has its budget.
  * The longest files of each part come first.
  */
 export const firstTier: readonly string[] = [
