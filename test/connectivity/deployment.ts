@@ -53,7 +53,9 @@ export async function deploy(setup: Setup, cleanup: AsyncDisposableStack): Promi
   // The rules allow the partner's address once a task has looked it up.
   for (const role of roles) await untilResolved(clients[role].namespace, { name: partnerName });
   // Until a name is known, its queries go to the outside name server, which gives the partner's address for any.
-  const resolve = (query: Query, namespace = server.namespace) => untilResolved(namespace, query, layout.partner);
+  // A client asks, because the server would get its own address for its service's name.
+  const resolve = (query: Query, namespace = clients.worker.namespace) =>
+    untilResolved(namespace, query, layout.partner);
   const allocation = {
     server: server.addresses,
     clients: { manager: clients.manager.addresses, worker: clients.worker.addresses },
@@ -62,7 +64,7 @@ export async function deploy(setup: Setup, cleanup: AsyncDisposableStack): Promi
       6: combination.ipv6 === "direct" ? await resolve({ name: names.server, type: "AAAA" }) : "",
     },
     peer: peer && {
-      address: await resolve({ name: `peer.${names.peer}` }, clients.worker.namespace),
+      address: await resolve({ name: `peer.${names.peer}` }),
       alias: await resolve({ name: `${names.server}.${names.network}.weft`, resolver: peer.resolver }, outside),
     },
   };
