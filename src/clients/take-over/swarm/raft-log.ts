@@ -70,8 +70,9 @@ function readLogFile({ path, bytes, sum, isFirst, isLast }: LogFile, take: (entr
     const record = end <= bytes.length ? decodeRecord(bytes.subarray(at + lengthBytes, end - padding)) : undefined;
     const isSum = record?.type === BigInt(sumRecord);
     // The first file of a shortened log begins with the sum of those that are gone.
-    const next = record === undefined ? 0 : isSum && isFirst && at === 0 ? record.crc : zlib.crc32c(record.data, sum);
-    if (record === undefined || next !== record.crc) {
+    const isStartingSum = isSum && isFirst && at === 0;
+    const next = isStartingSum ? record.crc : record && zlib.crc32c(record.data, sum);
+    if (next === undefined || next !== record?.crc) {
       // After a crash, or while dockerd writes, the last record is not whole.
       if (isLast && (end > bytes.length || hasEmptySector(bytes, at, end))) break;
       throw new EngineError("invalid", `the log ${path} is damaged at byte ${at}`);

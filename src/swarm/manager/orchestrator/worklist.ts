@@ -16,7 +16,7 @@ import { isDown, isOpen } from "./slots.ts";
 
 interface WorklistOptions {
   readonly objects: ObjectStore;
-  /** These three are told of each change that concerns them. */
+  /** These three are notified of each change that concerns them. */
   readonly memory: RestartHistory;
   readonly crashLoops: CrashLoops;
   readonly rebalances: Rebalances;
