@@ -1,14 +1,10 @@
 // The time for which one change of labels holds a manager's main thread: node bench/route-changes.ts [SERVICES].
 import { create } from "@bufbuild/protobuf";
-import {
-  defaultSettings,
-  defaultTraefik,
-  preloadAccess,
-  proxyService,
-  withRules,
-} from "../src/features/http-routing/mod.ts";
-import { routeImpact, routingState } from "../src/features/http-routing/protection/route-openings.ts";
-import { ServiceSchema } from "../src/lib/wire/gen/swarm_objects_pb.ts";
+import { defaultSettings, defaultTraefik, proxyService, withRules } from "../src/features/http-routing/mod.ts";
+import { routeImpact } from "../src/features/http-routing/protection/route-openings.ts";
+import { preloadRouting, routingIn } from "../src/features/http-routing/protection/routing.ts";
+import { NetworkSchema, ServiceSchema } from "../src/lib/wire/gen/swarm_objects_pb.ts";
+import { viewOf } from "../src/swarm/shared/mod.ts";
 import { quantile } from "./figures.ts";
 
 const count = Number(process.argv[2] ?? "1000");
@@ -38,12 +34,11 @@ function withLabels(name: string, labels: Record<string, string>) {
 
 const spec = withRules(proxyService({ ...defaultSettings, readsTraefik: true }), { traefik: defaultTraefik });
 const others = [create(ServiceSchema, { id: "proxies", spec }), withLabels("auth", { "weft.port.http": "80" })];
-let services = [...Array.from({ length: count }, (_, index) => serviceOf(index, 0)), ...others];
-const swarm = {
-  services: () => services,
-  secrets: () => [],
-  networkOf: (name: string) => ({ name, driver: "overlay" }),
-};
+const services = [...Array.from({ length: count }, (_, index) => serviceOf(index, 0)), ...others];
+const swarm = viewOf([
+  { kind: "network", object: create(NetworkSchema, { id: "front", spec: { annotations: { name: "front" } } }) },
+  ...services.map((object) => ({ kind: "service", object }) as const),
+]);
 
 /** The thread's own time, which other programs on the machine do not change. */
 function busyMs(): number {
@@ -58,16 +53,15 @@ let nextTurn = setImmediate(function measureTurn() {
   turnStartMs = busyMs();
   nextTurn = setImmediate(measureTurn);
 });
-await preloadAccess(routingState(swarm), new AbortController().signal);
+await preloadRouting(swarm, new AbortController().signal);
 clearImmediate(nextTurn);
 
 const times: number[] = [];
 for (let index = 0; index < 60; index++) {
   const edit = { before: services[index], after: serviceOf(index, 1) };
   const startedMs = busyMs();
-  routeImpact(swarm, [edit]);
+  routeImpact(routingIn(swarm), [edit]);
   times.push(busyMs() - startedMs);
-  services = services.with(index, edit.after);
 }
 const [first = 0, ...later] = times;
 const figures = {

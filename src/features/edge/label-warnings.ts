@@ -5,17 +5,20 @@ import { exclusiveAddressesOf } from "../../lib/base/labels/port-addresses.ts";
 import { stackLabel } from "../../lib/base/labels/stack.ts";
 import { nearestName } from "../../lib/base/nearest-name.ts";
 import type { Node, Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
-import { unsupportedNodesWarning } from "../../swarm/shared/mod.ts";
+import { byName, nameOfService, unsupportedNodesWarning, type View } from "../../swarm/shared/mod.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
 /** A gateway that does not exist is no error, because a deploy creates services in any order. */
-export function unknownGatewayWarnings({ spec }: Service, services: readonly Service[]): readonly string[] {
+export function unknownGatewayWarnings({ spec }: Service, view: Pick<View, "find" | "list">): readonly string[] {
   const { name: owner = "", labels = {} } = spec?.annotations ?? {};
   const egress = egressOf(labels);
   if (egress?.kind !== "service") return [];
-  const names = services.map((service) => service.spec?.annotations?.name ?? "").filter((name) => name !== owner);
-  if (egress.names.some((name) => names.includes(name))) return [];
+  if (egress.names.some((name) => name !== owner && view.find(byName.service, name).length > 0)) return [];
+  const names = view
+    .list("service")
+    .map(nameOfService)
+    .filter((name) => name !== owner);
   const typed = egress.names.at(-1) ?? "";
   const prefix = `${labels[stackLabel] ?? ""}_`;
   const ofStack = names.filter((name) => name.startsWith(prefix)).map((name) => name.slice(prefix.length));

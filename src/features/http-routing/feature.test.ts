@@ -8,9 +8,9 @@ import { TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
 import { objects, openServices, services, specOf } from "../../swarm/manager/control/testing-services.ts";
 import type { NodeFeed } from "../../swarm/shared/mod.ts";
 import { defaultSettings } from "./haproxy/settings.ts";
-import { routingObjectsIn } from "./protection/route-openings.ts";
 import { proxyService } from "./proxy-service.ts";
 import { ReceivedRoutes } from "./received-routes.ts";
+import { sendableSecret } from "./route-publisher.ts";
 import { httpRoutingSwarmHooks } from "./swarm-hooks.ts";
 
 const features = [httpRoutingSwarmHooks(new ReceivedRoutes(silentLog))];
@@ -19,7 +19,7 @@ test("a secret that is for managers only is no route's certificate", async () =>
   await openServices(features);
   const annotations = { name: "url", labels: { "weft.managers-only": "true" } };
   await objects.write((draft) => draft.put("secret", create(SecretSchema, { id: "url", spec: { annotations } })));
-  assert.equal(routingObjectsIn(objects).secret("url"), undefined);
+  assert.equal(sendableSecret(objects, "url"), undefined);
 });
 
 test("only a node with a proxy is sent a new route", async () => {

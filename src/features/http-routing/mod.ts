@@ -9,20 +9,17 @@ export { defaultSettings, settingsFields } from "./haproxy/settings.ts";
 export { readKnownCertificates, type UnusableCertificate } from "./known-certificates.ts";
 export * from "./orders/account.ts";
 export { ownerOf, readAccess } from "./protection/access.ts";
-export { preloadAccess, readAllAccess } from "./protection/access-cache.ts";
 export { closedRoutes } from "./protection/closed-routes.ts";
-export { formerRoutesKind, formerRoutesOf } from "./protection/former-records.ts";
+export { formerRoutesIn, formerRoutesKind, formerRoutesOf } from "./protection/former-records.ts";
 export { type FormerRoutes, formerRouteSchema, formerServiceSchema, groupOf } from "./protection/former-routes.ts";
 export { ignoredRouters, misspeltSignIns } from "./protection/ineffective-labels.ts";
 export { portsAroundGuards } from "./protection/open-ports.ts";
 export { describeRefusal, describeRouteOpening, findOpenings } from "./protection/openings.ts";
 export {
-  type EditedSwarm,
   routeImpact,
-  routingObjectsIn,
-  routingState,
-  servicesAt,
+  versionsAt,
 } from "./protection/route-openings.ts";
+export { factsOf, type Routing, routingIn } from "./protection/routing.ts";
 export { foreignAliasWarnings } from "./protection/sign-in-aliases.ts";
 export { readDnsProgram } from "./proxies/account.ts";
 export { awaitProxies } from "./proxies/await-proxies.ts";

@@ -19,7 +19,7 @@ function hostLink(name: string): string {
 const links = new WeakMap<Service, readonly string[]>();
 
 /** The names by which middlewares of other services find the service. Cheap. */
-function linksOf(service: Service): readonly string[] {
+export function linksOf(service: Service): readonly string[] {
   return links.getOrInsertComputed(service, () => {
     const hosts = [nameOfService(service), ...networksOfService(service).flatMap(({ aliases }) => aliases)];
     return [...new Set([...hosts.map(hostLink), ...traefikLinks(service.spec?.annotations?.labels ?? {}).provided])];
@@ -37,28 +37,15 @@ export function changedPeer(before: Service | undefined, after: Service | undefi
   return isSame ? [] : [before, after].flatMap((one) => (one === undefined ? [] : linksOf(one)));
 }
 
-/** The services of a swarm by the names under which middlewares find them. */
-export function indexServices(services: readonly Service[]): ReadonlyMap<string, readonly Service[]> {
-  const index = new Map<string, Service[]>();
-  for (const service of services) {
-    for (const link of linksOf(service)) {
-      const others = index.get(link);
-      if (others === undefined) index.set(link, [service]);
-      else others.push(service);
-    }
-  }
-  return index;
-}
-
 /** Finds other services for the middlewares of one, and notes in `consumed` which names it asked for. */
 export function peersOf(
-  index: () => ReadonlyMap<string, readonly Service[]>,
+  linked: (link: string) => readonly Service[],
   factsOf: (service: Service) => ServiceFacts,
   consumed: Set<string>,
 ): Peers {
   const find = (link: string) => {
     consumed.add(link);
-    return index().get(link) ?? [];
+    return linked(link);
   };
   const peerOf = (service: Service): Peer => ({
     id: service.id,

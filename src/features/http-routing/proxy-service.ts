@@ -133,12 +133,17 @@ function settingsIn({ spec }: Pick<Task, "spec">): ProxySettings | undefined {
   if (spec?.runtime.case !== "container") return undefined;
   const { value: container } = spec.runtime;
   const text = container.labels[proxyLabel];
-  const settings = text === undefined ? undefined : parseSettings(text);
-  return settings !== undefined &&
-    equals(ContainerSpecSchema, runningSpec(container), runningSpec(proxyContainer(settings)))
-    ? settings
-    : undefined;
+  if (text === undefined) return undefined;
+
+  return knownSettings.getOrInsertComputed(container, () => {
+    const settings = parseSettings(text);
+    const expected = settings && runningSpec(proxyContainer(settings));
+    return expected && equals(ContainerSpecSchema, runningSpec(container), expected) ? settings : undefined;
+  });
 }
+
+/** A spec never changes in place, and each message to a node and each attachment asks about it. */
+const knownSettings = new WeakMap<ContainerSpec, ProxySettings | undefined>();
 
 /**
  * The container without the settings that `docker service update` may change for a proxy. Mounts are put in one order,

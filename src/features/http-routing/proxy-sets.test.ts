@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { type Service, ServiceSchema, TaskSchema } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import { NetworkSchema, type Service, ServiceSchema, TaskSchema } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import { viewOf } from "../../swarm/shared/mod.ts";
 import { defaultSettings } from "./haproxy/settings.ts";
 import type { RoutedService } from "./model.ts";
 import { decodeService } from "./node-messages.ts";
+import { networksOf } from "./peers.ts";
 import { proxyService } from "./proxy-service.ts";
 import { withRules } from "./proxy-sets.ts";
 import { RoutePublisher, touchedBy } from "./route-publisher.ts";
@@ -17,13 +19,12 @@ const secure = { port: 443, isDefault: true, middlewares: [], tlsOptions: "defau
 function setUp() {
   const services = new Map<string, Service>();
   const sent = new Map<string, RoutedService>();
-  const swarm = {
-    service: (id: string) => services.get(id),
-    services: () => [...services.values()],
-    secret: () => undefined,
-    secrets: () => [],
-    networkOf: (name: string) => ({ name, driver: "overlay" }),
-  };
+  const networkOf = (id: string) => create(NetworkSchema, { id, spec: { annotations: { name: id } } });
+  const swarm = () =>
+    viewOf([
+      ...[...services.values()].flatMap(networksOf).map((id) => ({ kind: "network", object: networkOf(id) }) as const),
+      ...services.values().map((object) => ({ kind: "service", object }) as const),
+    ]);
   const spec = proxyService({ ...defaultSettings, readsTraefik: true, followsTraefik: true });
   const tasks = [create(TaskSchema, spec.task && { spec: spec.task })];
   const publisher = new RoutePublisher();
@@ -31,7 +32,7 @@ function setUp() {
     const touched = touchedBy({ kind: "service", id, before: services.get(id), after });
     if (after === undefined) services.delete(id);
     else services.set(id, after);
-    for (const change of publisher.changes(swarm, tasks, touched === undefined ? [] : [touched])) {
+    for (const change of publisher.changes(swarm(), tasks, touched === undefined ? [] : [touched])) {
       if (change.data === undefined) sent.delete(change.id);
       else sent.set(change.id, decodeService(change.data));
     }

@@ -113,7 +113,7 @@ export function reportRoutes(services: readonly Service[], sources: ReportSource
       faultCode: code,
     }));
     const table = tables.get(read.service.cluster ?? "");
-    return [...validRoutes({ ...read, table, access: readAccess(service, { services, facts }) }, sources), ...invalid];
+    return [...validRoutes({ ...read, table, access: readAccess(service, facts) }, sources), ...invalid];
   });
   return rows.sort((a, b) => (a.route < b.route ? -1 : a.route > b.route ? 1 : 0));
 }

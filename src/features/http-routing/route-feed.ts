@@ -8,8 +8,7 @@ import {
 } from "../../lib/wire/gen/swarm_dispatcher_pb.ts";
 import type { Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { type Feed, type FeedListener, isLive, type NodeFeed, type ObjectChange } from "../../swarm/shared/mod.ts";
-import { formerRoutesIn, formerRoutesKind } from "./protection/former-records.ts";
-import { routingObjectsIn } from "./protection/route-openings.ts";
+import { formerRoutesKind } from "./protection/former-records.ts";
 import { isProxyTask } from "./proxy-service.ts";
 import { type RouteChange, RoutePublisher, type Touched, touchedBy } from "./route-publisher.ts";
 
@@ -29,7 +28,6 @@ export function routeFeed(listener: FeedListener): Feed {
 }
 
 function touchedByAny(change: ObjectChange): Touched | undefined {
-  if (change.kind === "volume" || change.kind === "move") return undefined;
   if (change.kind !== "resource") return touchedBy(change);
   const isFormer = (change.before ?? change.after)?.spec?.kind === formerRoutesKind.name;
   return isFormer ? { kind: "former routes", id: change.id } : undefined;
@@ -52,8 +50,7 @@ function openNodeFeed(touched: WeakMap<ObjectChange, Touched>): NodeFeed {
       return true;
     },
     changes(view) {
-      const swarm = { ...routingObjectsIn(view), formerRoutes: () => formerRoutesIn(view) };
-      const changes = publisher.changes(swarm, proxies.values(), unsent);
+      const changes = publisher.changes(view, proxies.values(), unsent);
       unsent.clear();
       return changes.map(assignmentOf);
     },

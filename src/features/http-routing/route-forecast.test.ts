@@ -4,10 +4,10 @@ import { create } from "@bufbuild/protobuf";
 import type { Labels } from "../../lib/base/labels/model.ts";
 import { ServiceSchema } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { defaultSettings } from "./haproxy/settings.ts";
+import { routingAmong } from "./protection/testing.ts";
 import { proxyService } from "./proxy-service.ts";
 import { withRules } from "./proxy-sets.ts";
 import { forecastRoutes } from "./route-forecast.ts";
-import { swarmFacts } from "./swarm-facts.ts";
 import { defaultTraefik } from "./traefik-settings/model.ts";
 
 type Services = Readonly<Record<string, Labels>>;
@@ -17,24 +17,18 @@ function forecast(old: Services, next: Services, { hasProxies = true, replicas =
     id: "p",
     spec: withRules(proxyService({ ...defaultSettings, readsTraefik: true }), { traefik: defaultTraefik }),
   });
-  const stateOf = (labelled: Services) => {
-    const services = Object.entries(labelled).map(([name, labels]) => {
+  const servicesOf = (labelled: Services) =>
+    Object.entries(labelled).map(([name, labels]) => {
       const [task, mode] = [{ networks: [{ target: "net" }] }, { case: "replicated", value: { replicas } } as const];
       return create(ServiceSchema, { id: name, spec: { annotations: { name, labels }, task, mode } });
     });
-    const facts = swarmFacts(
-      (name) => ({ name, driver: "overlay" }),
-      () => [],
-      () => (hasProxies ? [proxies, ...services] : services),
-    );
-    return { services, facts };
-  };
-  const [before, after] = [stateOf(old), stateOf(next)];
+  const [before, after] = [servicesOf(old), servicesOf(next)];
   const edits = Object.keys({ ...old, ...next }).map((name) => ({
-    before: before.services.find(({ id }) => id === name),
-    after: after.services.find(({ id }) => id === name),
+    before: before.find(({ id }) => id === name),
+    after: after.find(({ id }) => id === name),
   }));
-  return forecastRoutes({ before, after, edits, refusal: () => undefined })
+  const swarm = routingAmong(hasProxies ? [proxies, ...before] : before);
+  return forecastRoutes({ swarm, planned: swarm, edits, refusal: () => undefined })
     .map(({ isFatal, service, text }) => `${isFatal ? "refused" : "warning"} ${service}: ${text}`)
     .join("\n");
 }

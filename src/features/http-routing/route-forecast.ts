@@ -1,12 +1,12 @@
-// Says before a deployment which routes it would stop. Pure.
+// Says before a deployment which routes it would stop.
 import { findInvalidLabels } from "../../lib/base/labels/mistakes.ts";
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { anyHost, shownEntries } from "./model.ts";
-import { ownerOf, type RoutingState, servedRoutes } from "./protection/access.ts";
-import { readAllAccess } from "./protection/access-cache.ts";
+import { ownerOf, type ServiceAccess, servedRoutes } from "./protection/access.ts";
+import { routeImpact, type ServiceEdit, versionsAt } from "./protection/route-openings.ts";
+import { factsOf, type Routing } from "./protection/routing.ts";
 import { type RouteRefusal, refusedRoutes } from "./report.ts";
-import { readService } from "./service.ts";
-import { affectsRoutes } from "./service-links.ts";
+import { readService, type SwarmFacts } from "./service.ts";
 
 export interface RouteProblem {
   readonly service: string;
@@ -16,26 +16,42 @@ export interface RouteProblem {
   readonly lostHost?: string;
 }
 
-/** A creation has no `before`, and a removal no `after`. */
-type Edit = Readonly<Record<"before" | "after", Service | undefined>>;
-
 interface PlannedChange {
-  readonly before: RoutingState;
-  readonly after: RoutingState;
-  readonly edits: readonly Edit[];
+  /** The swarm as it is. */
+  readonly swarm: Routing;
+  /** The same, with the networks and secrets that the deployment will create. */
+  readonly planned: Routing;
+  readonly edits: readonly ServiceEdit[];
   readonly refusal: RouteRefusal;
 }
 
+type ReadRoutes = ReturnType<typeof readRoutes>;
+
 /** A problem that a service has already is left out, so it keeps nobody from deploying. */
-export function forecastRoutes(change: PlannedChange): readonly RouteProblem[] {
-  if (change.after.facts.proxySets().length === 0) return [];
-  return [...change.edits.flatMap((edit) => newProblems(edit, change)), ...lostHosts(change)];
+export function forecastRoutes({ swarm, planned, edits, refusal }: PlannedChange): readonly RouteProblem[] {
+  const present = factsOf(swarm);
+  const old = edits.map(({ before }) => before && readRoutes(before, { facts: present, refusal }));
+  const formerClusters = clustersOf(present);
+
+  using _after = planned.routes.assume(versionsAt("after", edits));
+  const facts = factsOf(planned);
+  const clusters = clustersOf(facts);
+  if (clusters.size === 0) return [];
+  const problems = edits.flatMap(({ after }, at) =>
+    after === undefined ? [] : newProblems(after, { old: old[at], next: readRoutes(after, { facts, refusal }) }),
+  );
+
+  const { access } = routeImpact(planned, edits);
+  if (access === undefined) return problems;
+  return [...problems, ...lostHosts(servedHosts(access.before, formerClusters), servedHosts(access.after, clusters))];
 }
 
-function lostHosts(change: PlannedChange): readonly RouteProblem[] {
-  if (!change.edits.some(({ before, after }) => affectsRoutes(before, after))) return [];
-  const kept = servedHosts(change.after);
-  return [...servedHosts(change.before)].flatMap(([host, service]) => {
+function clustersOf(facts: SwarmFacts): ReadonlySet<string> {
+  return new Set(facts.proxySets().map(({ settings }) => settings.cluster));
+}
+
+function lostHosts(served: ReadonlyMap<string, string>, kept: ReadonlyMap<string, string>): readonly RouteProblem[] {
+  return [...served].flatMap(([host, service]) => {
     if (kept.has(host) || kept.get(host.replace(/^[^.]+/, "*")) === service) return [];
     const text = `${host === anyHost ? "the default backend" : `the host name ${host}`} is no longer served`;
     return { service, text, isFatal: false, lostHost: host };
@@ -43,9 +59,11 @@ function lostHosts(change: PlannedChange): readonly RouteProblem[] {
 }
 
 /** Each host name with a route or a redirect, and a service that has it. */
-function servedHosts(state: RoutingState): ReadonlyMap<string, string> {
-  const clusters = new Set(state.facts.proxySets().map(({ settings }) => settings.cluster));
-  const pairs = [...readAllAccess(state)].flatMap(([name, access]) => {
+function servedHosts(
+  all: ReadonlyMap<string, ServiceAccess>,
+  clusters: ReadonlySet<string>,
+): ReadonlyMap<string, string> {
+  const pairs = [...all].flatMap(([name, access]) => {
     const routed = servedRoutes(access).flatMap(({ entry }) => entry.hosts);
     const hosts = clusters.has(access.cluster) ? [...routed, ...access.redirects.map(({ host }) => host)] : [];
     return hosts.map((host) => [host, name] as const);
@@ -53,10 +71,10 @@ function servedHosts(state: RoutingState): ReadonlyMap<string, string> {
   return new Map(pairs);
 }
 
-function newProblems({ before, after }: Edit, change: PlannedChange): readonly RouteProblem[] {
-  if (after === undefined) return [];
-  const old = before && readRoutes(before, { ...change.before, refusal: change.refusal });
-  const next = readRoutes(after, { ...change.after, refusal: change.refusal });
+function newProblems(
+  after: Service,
+  { old, next }: { readonly old: ReadRoutes | undefined; readonly next: ReadRoutes },
+): readonly RouteProblem[] {
   const { mode, annotations } = after.spec ?? {};
   const isStopped = mode?.case === "replicated" && mode.value.replicas === 0n;
   const hasInvalidValue = findInvalidLabels(annotations?.labels ?? {}, "service").some(
@@ -73,7 +91,10 @@ function newProblems({ before, after }: Edit, change: PlannedChange): readonly R
     }));
 }
 
-function readRoutes(service: Service, { facts, refusal }: RoutingState & Pick<PlannedChange, "refusal">) {
+function readRoutes(
+  service: Service,
+  { facts, refusal }: { readonly facts: SwarmFacts; readonly refusal: RouteRefusal },
+) {
   const proxies = facts.proxySets().map(({ settings }) => settings);
   const read = readService(service, facts, proxies);
   if (read === undefined) return { problems: [], isServed: false, isRefused: false };

@@ -35,6 +35,7 @@ test("a client finds the port to which the proxies send requests", () => {
     for (const published of [[], [90], [90, 91]]) {
       const endpoint = { ports: published.map((targetPort) => ({ targetPort })) };
       const service = create(ServiceSchema, {
+        id: "web",
         spec: { annotations: { name: "web", labels }, endpoint, task: { networks: [{ target: "n" }] } },
       });
       const facts = swarmFacts(

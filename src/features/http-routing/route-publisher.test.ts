@@ -2,16 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import {
+  NetworkSchema,
   type Secret,
   SecretSchema,
   type Service,
   ServiceSchema,
   TaskSchema,
 } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import { viewOf } from "../../swarm/shared/mod.ts";
 import { defaultSettings } from "./haproxy/settings.ts";
 import { proxyService } from "./proxy-service.ts";
 import { withRules } from "./proxy-sets.ts";
-import { type RouteChange, RoutePublisher, type SwarmObjects, type Touched, touchedBy } from "./route-publisher.ts";
+import { type RouteChange, RoutePublisher, type Touched, touchedBy } from "./route-publisher.ts";
 import { defaultTraefik } from "./traefik-settings/model.ts";
 
 const prefix = "com.docker.lb.";
@@ -19,24 +21,25 @@ const prefix = "com.docker.lb.";
 function setUp() {
   const services = new Map<string, Service>();
   const secrets = new Map<string, Secret>();
-  const swarm: SwarmObjects = {
-    service: (id) => services.get(id),
-    services: () => [...services.values()],
-    secret: (id) => secrets.get(id),
-    secrets: () => [...secrets.values()],
-    networkOf: (id) => (id === "net" ? { name: "n", driver: "overlay" } : undefined),
-  };
+  const network = create(NetworkSchema, { id: "net", spec: { annotations: { name: "n" } } });
+  const swarm = () =>
+    viewOf([
+      { kind: "network", object: network },
+      ...services.values().map((object) => ({ kind: "service", object }) as const),
+      ...secrets.values().map((object) => ({ kind: "secret", object }) as const),
+    ]);
   const touched: Touched[] = [];
   const set = withRules(proxyService({ ...defaultSettings, readsTraefik: true }), { traefik: defaultTraefik });
   services.set("proxies", create(ServiceSchema, { id: "proxies", spec: set }));
   const { task: spec } = set;
   const proxies = spec === undefined ? [] : [create(TaskSchema, { id: "p", spec })];
   const reported = new RoutePublisher();
-  const report = () => reported.changes(swarm, proxies, touched.splice(0)).map(shown);
+  const report = () => reported.changes(swarm(), proxies, touched.splice(0)).map(shown);
   const setSecret = (id: string, secret: Secret | undefined) => {
+    const before = secrets.get(id);
     if (secret === undefined) secrets.delete(id);
     else secrets.set(id, secret);
-    touched.push(touchedBy({ kind: "secret", id }) ?? assert.fail());
+    touched.push(touchedBy({ kind: "secret", id, before, after: secret }) ?? assert.fail());
   };
   const setService = (id: string, after: Service | undefined) => {
     const before = services.get(id);

@@ -1,34 +1,18 @@
-import type { Secret, Service, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import { IndexedTable, type KeysOf } from "../../lib/store/mod.ts";
+import type { Secret, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import { isForManagersOnly, type ObjectChange, type View } from "../../swarm/shared/mod.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { RoutedService } from "./model.ts";
 import { certificatesOf, encodeCertificate, encodeService, isCertificate } from "./node-messages.ts";
 import { asServices, closedRoutes } from "./protection/closed-routes.ts";
-import type { FormerRoutes } from "./protection/former-routes.ts";
+import { formerRoutesIn } from "./protection/former-records.ts";
+import { factsOf, routingIn } from "./protection/routing.ts";
 import { settingsOfProxy } from "./proxy-service.ts";
-import { isRouted, namesSecrets, readService, type SwarmFacts } from "./service.ts";
-import { namesConsumed, namesProvided } from "./service-links.ts";
-import { swarmFacts } from "./swarm-facts.ts";
+import { isRouted, readService, type SwarmFacts } from "./service.ts";
+import { namesConsumed, namesProvided, networkLink } from "./service-links.ts";
 
-/** The swarm's objects, as the leading manager knows them. */
-export interface SwarmObjects {
-  readonly service: (id: string) => Service | undefined;
-  readonly services: () => readonly Service[];
-  readonly secret: (id: string) => Secret | undefined;
-  readonly secrets: () => readonly Secret[];
-  readonly networkOf: SwarmFacts["networkOf"];
-  /** By the names of their stacks. */
-  readonly formerRoutes?: () => ReadonlyMap<string, FormerRoutes>;
-}
-
-/** A change of one of the swarm's objects. */
-export type SwarmObjectChange =
-  | {
-      readonly kind: "service";
-      readonly id: string;
-      readonly before: Service | undefined;
-      readonly after: Service | undefined;
-    }
-  | { readonly kind: "secret" | "config" | "network" | "task" | "node" | "cluster"; readonly id: string };
+/** The index of a table of lists, by each of their members. */
+const byMember: KeysOf<readonly string[]> = (members) => members;
 
 /** A service, secret or record of former routes that has changed, so that proxies may have to be updated. */
 export interface Touched {
@@ -52,37 +36,35 @@ export interface RouteChange {
 export class RoutePublisher {
   /** The message that was sent about each service. */
   readonly #services = new Map<string, string>();
-  /** Services that name secrets. */
-  readonly #naming = new Set<string>();
-  /** The names by which other services may affect each service. */
-  readonly #consumers = new Map<string, readonly string[]>();
-  /** Who wants each certificate served: services that name it, or the certificate's own label. */
-  readonly #wanting = new Map<string, Set<string>>();
+  /** The names by which other services and secrets may affect each service. */
+  #consumed = new IndexedTable<readonly string[]>();
+  /** The sent certificates, by who wants them served: a service that names them, or the certificate's own label. */
+  #wanted = new IndexedTable<readonly string[]>();
   /** The ids under which the closed former routes were sent. */
   #closed: ReadonlySet<string> = new Set();
   /** The settings of the node's proxies when the node was last updated. */
   #settings = "";
 
   /** @param proxies the tasks of proxies on the node. */
-  changes(swarm: SwarmObjects, proxies: Iterable<Task>, touched: Iterable<Touched>): readonly RouteChange[] {
+  changes(swarm: View, proxies: Iterable<Task>, touched: Iterable<Touched>): readonly RouteChange[] {
     const own = [...proxies].map(settingsOfProxy);
     const settings = JSON.stringify(own);
     const isOther = settings !== this.#settings;
     this.#settings = settings;
     if (own.length === 0) {
-      const certificates = [...this.#wanting.keys()].map(withdrawnCertificate);
-      this.#wanting.clear();
-      this.#naming.clear();
-      this.#consumers.clear();
+      const certificates = this.#wanted.keys(byMember).map(withdrawnCertificate).toArray();
+      this.#wanted = new IndexedTable();
+      this.#consumed = new IndexedTable();
       return [...certificates, ...[...this.#services.keys()].flatMap((id) => this.#withdrawService(id))];
     }
     const changed = [...touched];
     if (!isOther && changed.length === 0) return [];
     const looked = isOther
-      ? { secrets: swarm.secrets().map(idOf), services: swarm.services().map(idOf) }
+      ? { secrets: swarm.list("secret").map(idOf), services: swarm.list("service").map(idOf) }
       : this.#touched(changed);
-    const facts = swarmFacts(swarm.networkOf, swarm.secrets, swarm.services);
-    const closed = asServices(closedRoutes(swarm.formerRoutes?.() ?? new Map(), { services: swarm.services(), facts }));
+    const routing = routingIn(swarm);
+    const facts = factsOf(routing);
+    const closed = asServices(closedRoutes(formerRoutesIn(swarm).all(), routing));
     const formerlyClosed = this.#closed;
     this.#closed = new Set(closed.map(idOf));
     // A node may apply these one by one, so routes are closed first and opened last.
@@ -96,26 +78,23 @@ export class RoutePublisher {
 
   #touched(touched: Iterable<Touched>): { readonly secrets: readonly string[]; readonly services: readonly string[] } {
     const { secret = [], service = [] } = Object.groupBy(touched, ({ kind }) => kind);
-    const naming = secret.length === 0 ? [] : this.#naming;
-    const provided = new Set(service.flatMap((one) => one.provided ?? []));
-    const consumers = [...this.#consumers].flatMap(([id, names]) =>
-      names.some((name) => provided.has(name)) ? id : [],
-    );
-    return { secrets: secret.map(idOf), services: [...new Set([...service.map(idOf), ...naming, ...consumers])] };
+    const provided = new Set([...secret, ...service].flatMap((one) => one.provided ?? []));
+    const consumers = [...provided].flatMap((name) => this.#consumed.ids(byMember, name).toArray());
+    return { secrets: secret.map(idOf), services: [...new Set([...service.map(idOf), ...consumers])] };
   }
 
   #serviceChange(
     id: string,
-    known: { readonly swarm: SwarmObjects; readonly facts: SwarmFacts; readonly proxies: readonly ProxySettings[] },
+    known: { readonly swarm: View; readonly facts: SwarmFacts; readonly proxies: readonly ProxySettings[] },
   ): readonly RouteChange[] {
     const { swarm, facts, proxies } = known;
-    const service = swarm.service(id);
-    if (service !== undefined && namesSecrets(service)) this.#naming.add(id);
-    else this.#naming.delete(id);
-    const { service: read, consumed: lookedUp = [] } = (service && readService(service, facts, proxies)) ?? {};
-    const consumed = service === undefined ? [] : [...namesConsumed(service), ...lookedUp];
-    if (consumed.length > 0) this.#consumers.set(id, consumed);
-    else this.#consumers.delete(id);
+    const service = swarm.get("service", id);
+    const consumed = new Set(service && namesConsumed(service));
+    const reading = service && readService(service, notingLookups(facts, consumed), proxies);
+    const names = [...consumed, ...(reading?.consumed ?? [])];
+    this.#consumed.set(id, names.length === 0 ? undefined : names);
+
+    const read = reading?.service;
     const isEmpty = read === undefined || (read.entries.length === 0 && (read.redirects ?? read.closed) === undefined);
     const certificates = this.#want(swarm, `service ${id}`, isEmpty ? [] : certificatesOf(read));
     return [...certificates, ...(isEmpty ? this.#withdrawService(id) : this.#sendService(read))];
@@ -128,36 +107,53 @@ export class RoutePublisher {
     return [{ kind: "service", id: service.id, data: encodeService(service) }];
   }
 
-  #secretChange(swarm: SwarmObjects, id: string): readonly RouteChange[] {
-    const secret = swarm.secret(id);
+  #secretChange(swarm: View, id: string): readonly RouteChange[] {
+    const secret = sendableSecret(swarm, id);
     return this.#want(swarm, `secret ${id}`, secret !== undefined && isCertificate(secret) ? [id] : []);
   }
 
   /** Sends certificates that somebody wants, and takes back those that nobody wants any more. */
-  #want(swarm: SwarmObjects, who: string, wanted: readonly string[]): readonly RouteChange[] {
-    const changes: RouteChange[] = [];
-    for (const [id, wanting] of this.#wanting) {
-      if (wanted.includes(id) || !wanting.delete(who) || wanting.size > 0) continue;
-      this.#wanting.delete(id);
-      changes.push(withdrawnCertificate(id));
-    }
-    for (const id of wanted) {
-      const known = this.#wanting.get(id);
-      if (known !== undefined) {
-        known.add(who);
-        continue;
-      }
-      const data = encodeCertificate(id, swarm.secret);
-      if (data === undefined) continue;
-      this.#wanting.set(id, new Set([who]));
-      changes.push({ kind: "certificate", id, data });
-    }
-    return changes;
+  #want(swarm: View, who: string, wanted: readonly string[]): readonly RouteChange[] {
+    const isSent = (id: string) => this.#wanted.count(byMember, id) > 0;
+    const added = [...new Set(wanted)].flatMap((id) => {
+      const data = isSent(id) ? undefined : encodeCertificate(id, (secretId) => sendableSecret(swarm, secretId));
+      return data === undefined ? [] : ({ kind: "certificate", id, data } as const);
+    });
+    const sent = [...wanted.filter(isSent), ...added.map(idOf)];
+
+    const formerly = new Set(this.#wanted.get(who));
+    this.#wanted.set(who, sent.length === 0 ? undefined : sent);
+    return [...[...formerly].filter((id) => !isSent(id)).map(withdrawnCertificate), ...added];
   }
 
   #withdrawService(id: string): readonly RouteChange[] {
     return this.#services.delete(id) ? [{ kind: "service", id, data: undefined }] : [];
   }
+}
+
+/** A route's label can name any secret, whose data then goes to the proxies. */
+export function sendableSecret(view: Pick<View, "get">, id: string): Secret | undefined {
+  const secret = view.get("secret", id);
+  return isForManagersOnly(secret) ? undefined : secret;
+}
+
+/** The same facts. They add the secrets and networks that are looked up to `consumed`. */
+function notingLookups(facts: SwarmFacts, consumed: Set<string>): SwarmFacts {
+  return {
+    ...facts,
+    secretOf(name) {
+      consumed.add(secretLink(name));
+      return facts.secretOf(name);
+    },
+    routedOn(id) {
+      consumed.add(networkLink(id));
+      return facts.routedOn(id);
+    },
+  };
+}
+
+function secretLink(name: string): string {
+  return `secret ${name}`;
 }
 
 function withdrawnCertificate(id: string): RouteChange {
@@ -169,7 +165,7 @@ function idOf({ id }: { readonly id: string }): string {
 }
 
 /** The service or secret that may have to be sent to proxies after the change. */
-export function touchedBy(change: SwarmObjectChange): Touched | undefined {
+export function touchedBy(change: ObjectChange): Touched | undefined {
   const { kind, id } = change;
   if (kind === "service") {
     const { before, after } = change;
@@ -177,6 +173,7 @@ export function touchedBy(change: SwarmObjectChange): Touched | undefined {
     const isOurs = provided.length > 0 || [before, after].some((one) => one !== undefined && isRouted(one));
     return isOurs ? { kind, id, provided } : undefined;
   }
-  // Any secret counts, because a service may name it.
-  return kind === "secret" ? { kind, id } : undefined;
+  if (kind !== "secret") return undefined;
+  const names = [change.before, change.after].flatMap((one) => one?.spec?.annotations?.name ?? []);
+  return { kind, id, provided: names.map(secretLink) };
 }

@@ -6,24 +6,18 @@ import { changedPeer, networksOf } from "./peers.ts";
 import { proxySetOf } from "./proxy-sets.ts";
 import { isRouted } from "./service.ts";
 
-/**
- * The names by which other services' labels may affect this service. Cheap.
- * @param ignoresNetworks whether it is of no concern on which network the proxies reach the service.
- */
-export function namesConsumed(service: Service, { ignoresNetworks = false } = {}): readonly string[] {
+/** The names by which other services' labels may affect this service. Cheap. */
+export function namesConsumed(service: Service): readonly string[] {
   if (!isRouted(service)) return [];
   const labels = service.spec?.annotations?.labels ?? {};
   const networks = networksOf(service);
-  return [
-    ...traefikLinks(labels).consumed,
-    ...(hasTraefik(labels) || networks.length > 1 ? [setsLink] : []),
-    ...(networks.length > 1 && !ignoresNetworks ? networks.map(networkLink) : []),
-  ];
+  return [...traefikLinks(labels).consumed, ...(hasTraefik(labels) || networks.length > 1 ? [setsLink] : [])];
 }
 
 const setsLink = "sets of proxies";
 
-function networkLink(id: string): string {
+/** For a service whose network is chosen by the number of routed services on it. */
+export function networkLink(id: string): string {
   return `network ${id}`;
 }
 

@@ -50,8 +50,9 @@ export interface ReadService {
 export interface SwarmFacts extends ServingFacts {
   /** A secret by its name. */
   readonly secretOf: (name: string) => NamedSecret | undefined;
-  /** All services, by the names under which middlewares find them. */
-  readonly servicesByLink: () => ReadonlyMap<string, readonly Service[]>;
+  readonly serviceOf: (id: string) => Service | undefined;
+  /** The services that middlewares find under this name. */
+  readonly servicesLinked: (link: string) => readonly Service[];
 }
 
 export interface NamedSecret {
@@ -59,7 +60,7 @@ export interface NamedSecret {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** Objects never change, and each change of one service asks about all others. */
+/** Objects never change, and each is asked about many times. */
 const serviceDialects = new WeakMap<Service, { readonly hasDocker: boolean; readonly hasTraefik: boolean }>();
 
 /**
@@ -75,7 +76,7 @@ export function isRouted(service: Service, proxies?: readonly ProxySettings[]): 
   return dialects.hasDocker || (readsTraefik && dialects.hasTraefik);
 }
 
-/** Whether the service's labels name secrets, so that the service has to be read again when secrets change. Cheap. */
+/** Whether the service's labels name secrets. Cheap. */
 export function namesSecrets(service: Service): boolean {
   return namesCertificate(service.spec?.annotations?.labels ?? {});
 }
@@ -94,7 +95,7 @@ export function readService(
   const createdMs = createdAt === undefined ? 0 : timestampMs(createdAt);
   const name = service.spec?.annotations?.name ?? "";
   const consumed = new Set<string>();
-  const peers = peersOf(swarm.servicesByLink, (other) => factsOf(other, swarm), consumed);
+  const peers = peersOf(swarm.servicesLinked, (other) => factsOf(other, swarm), consumed);
   try {
     const { faults: problems, ...read } = readLabels(
       { facts: factsOf(service, swarm), peers },
@@ -234,7 +235,6 @@ function factsOf(service: Service, swarm: SwarmFacts): ServiceFacts {
     publishedPorts: ports.filter(({ protocol }) => protocol === PortConfig_Protocol.TCP).map((port) => port.targetPort),
     networks,
     aliasStacks: service.weftAliasStacks,
-    // Finding the rule takes a search of all services.
     ...((networks.length > 1 || !hasDockerLabels(labels)) && { networkRule: () => networkRuleOf(service, swarm) }),
     secretOf: (name) => {
       const secret = secretOf(name);

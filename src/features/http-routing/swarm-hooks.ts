@@ -8,11 +8,11 @@ import type {
   SwarmFeature,
   View,
 } from "../../swarm/shared/mod.ts";
-import { preloadAccess } from "./protection/access-cache.ts";
 import { misspeltSignIns } from "./protection/ineffective-labels.ts";
 import { plainPasswordsMigration } from "./protection/plain-passwords.ts";
-import { openedRoutes, routingObjectsIn, routingState } from "./protection/route-openings.ts";
+import { openedRoutes } from "./protection/route-openings.ts";
 import { planRouteRollback, protectRoutes } from "./protection/route-verdict.ts";
+import { preloadRouting } from "./protection/routing.ts";
 import { servedRoutersMigration } from "./proxies/migration.ts";
 import { isOutdatedProxy } from "./proxies/outdated.ts";
 import { withSupervisor } from "./proxy-container.ts";
@@ -73,6 +73,6 @@ function preloadRoutes({ objects, scope }: NodeContext): void {
   if (objects === undefined) return;
   scope.run("http-routes", async (signal) => {
     // After an error, the first change of a service reads the rest and reports it.
-    await preloadAccess(routingState(routingObjectsIn(objects)), signal).catch(() => {});
+    await preloadRouting(objects, signal).catch(() => {});
   });
 }

@@ -61,7 +61,7 @@ export class PolicyControl {
 
   /** The same after a service's update; empty if that changes no verdict. */
   async statusAfter({ before, after }: ServiceChange, signal: AbortSignal): Promise<readonly NodeStatus[]> {
-    return before !== undefined && (await affectsVerdicts(this.#options, before, after)) ? this.status(signal) : [];
+    return before !== undefined && affectsVerdicts(this.#options, before, after) ? this.status(signal) : [];
   }
 
   /** Sends nothing. @throws {EngineError} `not-found` */

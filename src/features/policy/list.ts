@@ -93,7 +93,6 @@ export async function listPolicy(
     sources,
     remote.containers.map(({ identity }) => ({ identity, aliases: [] })),
   );
-  const stored = services.map(({ service }) => service);
   const entries: PolicyEntry[] = [];
   for (const one of chosen) {
     const { identity, labels } = one;
@@ -111,7 +110,10 @@ export async function listPolicy(
       rules: rulesOf(one).filter(({ note }) => note !== "default" || isPublishedService(one)),
       refusals: refused.slice(0, maxRefusals),
       refusedConnections: Math.round(refused.reduce((sum, { connections }) => sum + connections, 0)),
-      warnings: [...mistakes, ...(one.service === undefined ? [] : unknownGatewayWarnings(one.service, stored))],
+      warnings: [
+        ...mistakes,
+        ...(one.service === undefined ? [] : unknownGatewayWarnings(one.service, sources.swarm.control().view())),
+      ],
     });
     // The search for similar names must not hold up other requests.
     if (mistakes.length > 0) await nextTurn(undefined, { signal });

@@ -1,16 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { containerWorkload, serviceWorkload } from "../../core/network/mod.ts";
+import { namesAmong } from "./known-names.ts";
 import { mistakeFinder } from "./mistakes.ts";
 
 const service = (stack: string, name: string) =>
   serviceWorkload(name, `${stack}_${name}`, { "com.docker.stack.namespace": stack, tier: "back" });
 const find = mistakeFinder(
   [
-    service("shop", "api"),
-    { ...service("shop", "db"), aliases: ["db", "postgres", "db.internal"] },
-    { ...service("blog", "feed"), aliases: ["feed"] },
-    containerWorkload("", "peer.alice", {}),
+    namesAmong([
+      service("shop", "api"),
+      { ...service("shop", "db"), aliases: ["db", "postgres", "db.internal"] },
+      { ...service("blog", "feed"), aliases: ["feed"] },
+      containerWorkload("", "peer.alice", {}),
+    ]),
   ],
   (key) => key === "container remote",
 );

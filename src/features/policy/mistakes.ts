@@ -5,7 +5,6 @@ import {
   formatRule,
   fullServiceName,
   type Identity,
-  identityKeys,
   type KeyExists,
   type Labels,
   type PolicyNetwork,
@@ -17,39 +16,26 @@ import {
 } from "../../core/network/mod.ts";
 import { stackOf } from "../../lib/base/labels/stack.ts";
 import { nearestName } from "../../lib/base/nearest-name.ts";
-
-/** A service, container or WireGuard peer, with its further names in DNS. */
-export interface Named {
-  readonly identity: Identity;
-  readonly aliases?: readonly string[];
-}
+import type { KnownNames } from "./known-names.ts";
 
 export interface Mistake {
   readonly text: string;
   readonly hasSuggestion: boolean;
 }
 
-/** Each one is compared with all names. */
+/** Each one is compared with many names. */
 const maxMistakes = 10;
 
 /** @param existsElsewhere knows containers of other hosts. */
 export function mistakeFinder(
-  known: readonly Named[],
+  known: readonly KnownNames[],
   existsElsewhere: KeyExists,
 ): (owner: Pick<Identity, "name" | "stack">, labels: Labels) => readonly Mistake[] {
-  const keys = new Set(known.flatMap(({ identity }) => identityKeys(identity)));
-  const exists: KeyExists = (key) => keys.has(key) || existsElsewhere(key);
-  const byAlias = Map.groupBy(
-    known.flatMap(({ identity, aliases = [] }) => {
-      const ofTasks = identity.kind === "service" ? [identity.name, ...aliases].map((name) => `tasks.${name}`) : [];
-      return [...aliases, ...ofTasks].map((alias) => ({ alias, identity }));
-    }),
-    ({ alias }) => alias,
-  );
+  const exists: KeyExists = (key) => known.some((some) => some.has(key)) || existsElsewhere(key);
   return (owner, labels) => {
     const aliased = (peer: RulePeer) => {
-      const all = peer.kind === "name" || peer.kind === "dns" ? (byAlias.get(peer.name) ?? []) : [];
-      return (all.find(({ identity }) => identity.stack === owner.stack) ?? all[0])?.identity;
+      const all = peer.kind === "name" || peer.kind === "dns" ? known.flatMap((some) => some.withAlias(peer.name)) : [];
+      return all.find(({ stack }) => stack === owner.stack) ?? all[0];
     };
     const namesNothing = (peer: RulePeer) => {
       if (peer.kind === "dns") return !peer.isWildcard && aliased(peer) !== undefined;
@@ -83,13 +69,14 @@ export function networkOwner({ name, labels }: PolicyNetwork): Pick<Identity, "n
 
 interface Candidates {
   readonly owner: Pick<Identity, "stack">;
-  readonly known: readonly Named[];
+  readonly known: readonly KnownNames[];
   readonly words: readonly (typeof peerWords)[number][];
 }
 
 function nearestPeer(typed: RulePeer, { owner, known, words }: Candidates): RulePeer | undefined {
   if (!("name" in typed)) return undefined;
-  const peers = known.flatMap(({ identity }): readonly RulePeer[] => {
+  const resembling = known.flatMap((some) => some.resembling(typed.name));
+  const peers = resembling.flatMap((identity): readonly RulePeer[] => {
     if (typed.kind === "stack") return identity.stack === undefined ? [] : [{ kind: "stack", name: identity.stack }];
     const short = peerFor(owner, identity);
     return fullServiceName(identity) === undefined ? [short] : [peerFor({}, identity), short];

@@ -33,7 +33,7 @@ export const policySwarmHooks: SwarmFeature = {
 };
 
 /** The sides of network policy that the change has opened, for a service or for members of a network. */
-function openedBy(change: ObjectChange, view: Pick<View, "get" | "list">): readonly Side[] {
+function openedBy(change: ObjectChange, view: Pick<View, "get" | "find">): readonly Side[] {
   if (change.before === undefined || change.after === undefined) return [];
   if (change.kind === "service") return openedSides(workloadIn(view, change.before), workloadIn(view, change.after));
   if (change.kind !== "network") return [];

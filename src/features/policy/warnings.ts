@@ -1,6 +1,5 @@
 // The warnings about network policy that the docker command prints after a change.
 
-import { isDeepStrictEqual } from "node:util";
 import {
   fullServiceName,
   hasPolicy,
@@ -11,22 +10,21 @@ import {
   type Workload,
 } from "../../core/network/mod.ts";
 import type { Labels } from "../../lib/base/labels/model.ts";
-import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceChange } from "../../swarm/feature/mod.ts";
-import { workloadOfService } from "../../swarm/shared/mod.ts";
+import { byName, workloadIn, workloadOfService } from "../../swarm/shared/mod.ts";
 import { unknownGatewayWarnings } from "../edge/mod.ts";
-import { type Mistake, mistakeFinder, type Named } from "./mistakes.ts";
-import { listContainers, listPeers, listServices, serviceReader, type WorkloadSources } from "./workloads.ts";
+import { type Named, namesAmong, serviceNamesIn } from "./known-names.ts";
+import { type Mistake, mistakeFinder } from "./mistakes.ts";
+import { listContainers, listPeers, type WorkloadSources } from "./workloads.ts";
 
 export async function loadMistakeFinder(
   sources: WorkloadSources,
   others: readonly Named[] = [],
 ): Promise<ReturnType<typeof mistakeFinder>> {
+  const { swarm } = sources;
   const known = [
-    ...(await listServices(sources)),
-    ...listContainers(sources),
-    ...(await listPeers(sources)),
-    ...others,
+    ...(swarm.info().controlAvailable ? [serviceNamesIn(swarm.control().view())] : []),
+    namesAmong([...listContainers(sources), ...(await listPeers(sources)), ...others]),
   ];
   return mistakeFinder(known, sources.host.exists);
 }
@@ -37,7 +35,9 @@ async function mistakesOf(sources: WorkloadSources, { identity, labels }: Worklo
     return (await loadMistakeFinder(sources))(identity, labels);
   // Compose may not have created the other containers yet, so only a likeness within the project shows a mistake.
   const project = listContainers(sources).filter((one) => one.identity.stack === identity.stack);
-  return mistakeFinder(project, sources.host.exists)(identity, labels).filter(({ hasSuggestion }) => hasSuggestion);
+  return mistakeFinder([namesAmong(project)], sources.host.exists)(identity, labels).filter(
+    ({ hasSuggestion }) => hasSuggestion,
+  );
 }
 
 export async function serviceWarnings(
@@ -45,26 +45,16 @@ export async function serviceWarnings(
   { before, after }: ServiceChange,
 ): Promise<readonly string[]> {
   const workload = workloadOfService(after, () => undefined);
-  const services = await sources.swarm.control().services();
+  const view = sources.swarm.control().view();
   // A new one-off service is compared with the service that it stands for.
   const { name } = workload.identity;
   const standsIn = before === undefined && name !== after.spec?.annotations?.name;
-  const former = standsIn ? services.find(({ spec }) => spec?.annotations?.name === name) : before;
+  const former = standsIn ? view.find(byName.service, name)[0] : before;
   return [
-    ...(former === undefined ? [] : await openingsOf(sources, { before: former, after })),
+    ...(former === undefined ? [] : openingWarnings(workloadIn(view, former), workloadIn(view, after))),
     ...(await mistakesOf(sources, workload)).map(({ text }) => text),
-    ...unknownGatewayWarnings(after, services),
+    ...unknownGatewayWarnings(after, view),
   ];
-}
-
-async function openingsOf(sources: WorkloadSources, { before, after }: Readonly<Record<keyof ServiceChange, Service>>) {
-  const [old, next] = [before, after]
-    .map((one) => workloadOfService(one, () => undefined))
-    .map(({ labels, networks }) => ({ labels, networks }));
-  // Most updates need no list of all networks.
-  if (isDeepStrictEqual(old, next)) return [];
-  const read = await serviceReader(sources);
-  return openingWarnings(read(before), read(after));
 }
 
 export interface ContainerChange {

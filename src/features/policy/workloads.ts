@@ -3,7 +3,7 @@ import { containerWorkload, type Networks, type Participant, peerSandboxName } f
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { aliasesOf, isOneOff, workloadOfService } from "../../swarm/shared/mod.ts";
 import { peerKind } from "../edge/mod.ts";
-import type { Named } from "./mistakes.ts";
+import type { Named } from "./known-names.ts";
 import type { NodesOptions } from "./nodes.ts";
 
 export interface WorkloadSources extends NodesOptions {

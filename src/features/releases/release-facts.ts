@@ -11,7 +11,7 @@ import {
 import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
 import { isOwn, type ReleasesView, stateSinceMs } from "../../swarm/manager/mod.ts";
-import { evidenceIn, type ObjectStore, reportsReadiness, stackOf } from "../../swarm/shared/mod.ts";
+import { evidenceIn, type ObjectStore, reportsReadiness, servicesByStack, stackOf } from "../../swarm/shared/mod.ts";
 import { serversIn } from "./release-records.ts";
 import { candidatesOf, hasAllCandidates } from "./release-tasks.ts";
 
@@ -92,7 +92,7 @@ export function pageFactsOf(
 /** Until when the service may fail for lack of another one of its stack. */
 function othersStartingUntilMs(objects: ObjectStore, service: Service): number {
   const stack = stackOf(service);
-  const others = stack ? objects.list("service").filter((one) => one.id !== service.id && stackOf(one) === stack) : [];
+  const others = stack ? objects.find(servicesByStack, stack).filter((one) => one.id !== service.id) : [];
   const servers = serversIn(objects);
 
   const endsMs = others.flatMap((other) => {

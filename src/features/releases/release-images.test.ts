@@ -2,10 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { ConfigSchema, ServiceSchema, WeftResourceSchema } from "../../lib/wire/gen/swarm_objects_pb.ts";
-import type { View } from "../../swarm/shared/state/objects.ts";
+import { type View, viewOf } from "../../swarm/shared/mod.ts";
+import type { Objects, SwarmObject } from "../../swarm/shared/state/objects.ts";
 import { planPulledImages, planReleaseImages, releaseImageKind } from "./release-images.ts";
 
 const idOf = (number: number) => `sha256:${String(number).padStart(64, "0")}`;
+
+function viewOfLists(lists: { readonly [K in "config" | "service" | "resource"]: readonly Objects[K][] }): View {
+  const all = Object.entries(lists).flatMap(([kind, objects]) =>
+    objects.map((object, at) => ({ kind, object: { ...object, id: `${kind}${at}` } }) as SwarmObject),
+  );
+  return viewOf(all);
+}
 
 /** Each step has the built and loaded images of the releases, and those of services. @returns the expired images. */
 function expiredAfter(...steps: readonly Partial<Record<"built" | "loaded" | "used", readonly number[]>>[]) {
@@ -27,7 +35,7 @@ function expiredAfter(...steps: readonly Partial<Record<"built" | "loaded" | "us
         }),
       ),
     };
-    planned = planReleaseImages({ list: (kind: keyof typeof objects) => objects[kind] } as unknown as View);
+    planned = planReleaseImages(viewOfLists(objects));
   }
   return planned.flatMap(({ name, value }) => (value.expiry === undefined ? [] : Number(name.slice("sha256:".length))));
 }
@@ -60,7 +68,7 @@ test("a pulled image expires when no release and no current or previous spec has
       create(WeftResourceSchema, { spec: { kind: "pulled-image", annotations: { name: idOf(number) }, json: "{}" } }),
     ),
   };
-  assert.deepEqual(planPulledImages({ list: (kind: keyof typeof objects) => objects[kind] } as unknown as View), [
+  assert.deepEqual(planPulledImages(viewOfLists(objects)), [
     ...[1, 2, 3].map((number) => ({ name: idOf(number), value: {} })),
     { name: idOf(4), value: { expiry: 1 } },
   ]);

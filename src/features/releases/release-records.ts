@@ -5,16 +5,34 @@ import type { Labels } from "../../lib/base/labels/model.ts";
 import { parseReleaseLabels, releaseLabels } from "../../lib/base/labels/release.ts";
 import { deployLockName, failingPeriodOf, lockExpiryMs, parseReleaseProgress } from "../../lib/release-records/mod.ts";
 import type { Period } from "../../lib/release-rules/mod.ts";
-import type { Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
-import { type Draft, madeIn, type ObjectStore, stackOf, type View } from "../../swarm/shared/mod.ts";
+import type { Config, Service } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import {
+  byName,
+  configsByStack,
+  type Draft,
+  indexOf,
+  madeIn,
+  type ObjectStore,
+  stackOf,
+  type View,
+} from "../../swarm/shared/mod.ts";
 
 /** A failure that comes later than this after the end of an update is left to the operator. */
 const watchMs = 600_000;
 
+const unfinishedReleases = indexOf("config", ({ spec }) =>
+  parseReleaseProgress(spec?.annotations?.labels ?? {}) === undefined ? [] : [""],
+);
+
+/** The configs of the service's stack. */
+function configsBeside(view: View, service: Service): readonly Config[] {
+  const stack = stackOf(service);
+  return stack === undefined ? [] : view.find(configsByStack, stack);
+}
+
 /** Any later update or rollback gives the service another version, and takes it off this list. */
 export function unfinishedUpdates(view: View, nowMs: number) {
-  const configs = view.list("config");
-  return configs.flatMap((release) =>
+  return view.find(unfinishedReleases, "").flatMap((release) =>
     (parseReleaseProgress(release.spec?.annotations?.labels ?? {})?.updates ?? []).flatMap(
       ({ id, version, isServer }) => {
         const service = view.get("service", id);
@@ -24,7 +42,7 @@ export function unfinishedUpdates(view: View, nowMs: number) {
         if (status === undefined || (status.completedAt && nowMs > timestampMs(status.completedAt) + watchMs))
           return [];
         const name = deployLockName(stackOf(release) ?? "");
-        const renewed = configs.find(({ spec }) => spec?.annotations?.name === name)?.meta?.updatedAt;
+        const renewed = view.find(byName.config, name)[0]?.meta?.updatedAt;
         return { service, isServer, lockedMs: renewed === undefined ? 0 : timestampMs(renewed) + lockExpiryMs - nowMs };
       },
     ),
@@ -33,8 +51,7 @@ export function unfinishedUpdates(view: View, nowMs: number) {
 
 /** When releases of the service's stack have served that `weft deploy` had failed, and left running. */
 export function failingPeriodsOf(view: View, service: Service): readonly Period[] {
-  const ofStack = view.list("config").filter((config) => stackOf(config) === stackOf(service));
-  return ofStack.flatMap(({ spec, meta }) => {
+  return configsBeside(view, service).flatMap(({ spec, meta }) => {
     const updatedMs = meta?.updatedAt === undefined ? 0 : timestampMs(meta.updatedAt);
     return failingPeriodOf(spec?.annotations?.labels ?? {}, updatedMs) ?? [];
   });
@@ -43,9 +60,7 @@ export function failingPeriodsOf(view: View, service: Service): readonly Period[
 /** Whether the service's last update belongs to a release that `weft rollback` has made. */
 export function isRequestedRollback(view: View, service: Service): boolean {
   const msOf = (time: Timestamp | undefined) => (time === undefined ? 0 : timestampMs(time));
-  const earlier = view
-    .list("config")
-    .filter((config) => stackOf(config) === stackOf(service))
+  const earlier = configsBeside(view, service)
     .filter(({ meta }) => msOf(meta?.createdAt) <= msOf(service.updateStatus?.startedAt))
     .map(({ spec }) => spec?.annotations?.labels ?? {});
 
@@ -62,9 +77,9 @@ export function serversIn(objects: ObjectStore): ReadonlySet<string> {
 
 /** Marks the releases that were completed while the service had the spec that has failed. */
 export function markReleases(draft: Draft, failed: Service): void {
-  for (const config of draft.list("config")) {
+  for (const config of configsBeside(draft, failed)) {
     const { spec } = config;
-    if (stackOf(config) !== stackOf(failed) || madeIn(config) < madeIn(failed)) continue;
+    if (madeIn(config) < madeIn(failed)) continue;
     if (spec?.annotations === undefined || !parseReleaseLabels(spec.annotations.labels)?.isDeployed) continue;
     const labels = { ...spec.annotations.labels, [releaseLabels.rolledBack]: "true" };
     draft.put("config", { ...config, spec: { ...spec, annotations: { ...spec.annotations, labels } } });

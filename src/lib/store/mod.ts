@@ -7,6 +7,7 @@ export { Collection, envelopeSchema, type RecordCodec } from "./collection.ts";
 export { copySqliteStore } from "./copy.ts";
 export { MemoryStore } from "./fake.ts";
 export { engineId, sealKey } from "./identity-files.ts";
+export { IndexedTable, type KeysOf } from "./indexed-table.ts";
 export { KeyRing } from "./key-ring.ts";
 export { meteredStore } from "./metered.ts";
 export { copiesOf, migrateStore, type StoreMigration } from "./migrations.ts";

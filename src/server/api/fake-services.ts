@@ -23,6 +23,7 @@ import {
   type ServiceControl,
   type ServiceLogLine,
   type ServiceLogOptions,
+  viewOf,
 } from "../../swarm/shared/mod.ts";
 
 interface Named {
@@ -42,6 +43,13 @@ export class FakeServices implements ServiceControl {
   readonly #registries: RegistryLogin[] = [];
   #next = 1;
 
+  view() {
+    return viewOf([
+      ...this.list.map((object) => ({ kind: "service", object }) as const),
+      ...this.#secrets.map((object) => ({ kind: "secret", object }) as const),
+      ...this.#configs.map((object) => ({ kind: "config", object }) as const),
+    ]);
+  }
   async services() {
     return this.list;
   }

@@ -11,7 +11,7 @@ export { checkServicePolicy } from "./control/service-policy.ts";
 export { updateService } from "./control/service-writes.ts";
 export { wantedIssuerOf } from "./control/signer.ts";
 export { checkFirstClusterSpec } from "./control/validation/cluster-spec.ts";
-export { referencesOfService } from "./control/validation/references.ts";
+export { referencesOfService, servicesByReference } from "./control/validation/references.ts";
 export { invalid, refusingAsInvalid } from "./control/validation/refusals.ts";
 export { checkServiceSpec } from "./control/validation/service-spec.ts";
 export { leaderHandlers } from "./leader-handlers.ts";

@@ -113,7 +113,7 @@ export interface StoredBatch {
   /** The changes that were stored together, in their order. */
   readonly batch: readonly ObjectChange[];
   /** The records after all of them. */
-  readonly view: Pick<View, "get" | "list">;
+  readonly view: View;
 }
 
 export interface LeaderContext {

@@ -102,6 +102,16 @@ export { networksOfService, virtualIpsOf } from "./state/claims.ts";
 export { evidenceIn, evidenceOf, workloadFactsOf } from "./state/conditions.ts";
 export { type DiskProblem, diskLabel, diskProblemOf } from "./state/disk-problem.ts";
 export type { Draft, ObjectChange, View } from "./state/draft.ts";
+export { viewOf } from "./state/fixed-view.ts";
+export type { Follower, Following } from "./state/followers.ts";
+export {
+  byName,
+  configsByStack,
+  indexOf,
+  resourcesByKind,
+  servicesByEffectiveName,
+  servicesByStack,
+} from "./state/indexes.ts";
 export { describeNodesWithoutJoins, hasJoinGateways } from "./state/joined-networks.ts";
 export {
   currentLocalImageOf,

@@ -4,10 +4,10 @@ import { create } from "@bufbuild/protobuf";
 import { NodeSchema, SecretSchema, ServiceSchema, TaskSchema } from "../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../lib/wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState, UpdateStatus_UpdateState } from "../../lib/wire/gen/swarm_types_pb.ts";
+import { viewOf } from "./state/fixed-view.ts";
 import { swarmChangeOf } from "./swarm-changes.ts";
 
-const noObjects = { get: () => undefined, list: () => [] };
-const stored = { view: noObjects, batch: [] };
+const stored = { view: viewOf([]), batch: [] };
 const service = (replicas: bigint, state?: UpdateStatus_UpdateState, image = "loom") =>
   create(ServiceSchema, {
     id: "s",

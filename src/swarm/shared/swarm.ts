@@ -21,6 +21,7 @@ import type { NetworkState, NetworkUpdate, NetworkUpdateReport, SubnetRemoval } 
 import type { NodeStreams } from "./node-streams.ts";
 import type { Resource, ResourceKind } from "./resources/kind.ts";
 import type { NodeResources } from "./resources/table.ts";
+import type { View } from "./state/draft.ts";
 import type { BackupOverview } from "./volumes/backups.ts";
 import type { DataLocation } from "./volumes/inventory.ts";
 import type {
@@ -162,6 +163,8 @@ export interface NodeTunnels {
 
 /** The services, tasks, secrets and configs of the swarm, as every manager has them in its copy of the records. */
 export interface ServiceRecords {
+  /** This manager's copy, for queries by an index. Its secrets have their data, which the API never shows. */
+  view(): View;
   services(): Promise<readonly Service[]>;
   /**
    * Finds a service by its id, name or unique id prefix, like the methods below for other objects. @throws

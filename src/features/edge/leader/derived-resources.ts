@@ -10,6 +10,7 @@ import {
   type DeriveOptions,
   deriveResources,
   type EncodedResource,
+  indexOf,
   isDataPathOnly,
   type ObjectChange,
   publicAddressLabel,
@@ -59,11 +60,10 @@ function needsResources(service: Service | undefined): boolean {
   return egressOf(labels) !== undefined || affinityLabelOf(labels) !== undefined;
 }
 
+const servicesWithResources = indexOf("service", (service) => (needsResources(service) ? [""] : []));
+
 function derive(view: View): readonly EncodedResource[] {
-  const specs = view
-    .list("service")
-    .filter(needsResources)
-    .flatMap(({ spec }) => spec ?? []);
+  const specs = view.find(servicesWithResources, "").flatMap(({ spec }) => spec ?? []);
   const gateways = specs.flatMap((spec) => {
     const egress = egressOf(spec.annotations?.labels ?? {});
     const networkId = egressNetworkOf(view, spec)?.id;

@@ -48,9 +48,9 @@ export const httpRoutingFeature: Feature<{ readonly proxies: HttpProxy }, { read
     recordKinds: httpKinds,
     isOutdated: isOutdatedProxy,
     serviceWarnings: async (change, modules) => [
-      ...(await protectionWarnings(change, modules)),
+      ...protectionWarnings(change, modules),
       ...rollbackWarnings(change),
-      ...(await routeWarnings(change.after, modules)),
+      ...routeWarnings(change.after, modules),
     ],
   };
 

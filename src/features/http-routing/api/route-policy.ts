@@ -1,5 +1,4 @@
-import type { RouteModules } from "../../../swarm/feature/mod.ts";
-import { workloadOfService } from "../../../swarm/shared/mod.ts";
+import { byName, type View, workloadIn, workloadOfService } from "../../../swarm/shared/mod.ts";
 import { checkConnection } from "../../policy/mod.ts";
 import { isProxyService, proxyServiceName, type RouteRefusal } from "../mod.ts";
 
@@ -7,18 +6,13 @@ import { isProxyService, proxyServiceName, type RouteRefusal } from "../mod.ts";
  * Evaluates the connections of HTTP proxies to services, as `weft policy check` does.
  * @param options.isPlanned whether the services are not stored yet, so that no command can correct them.
  */
-export async function routeRefusal(
-  { swarm, networks }: Pick<RouteModules, "swarm" | "networks">,
-  { isPlanned = false } = {},
-): Promise<RouteRefusal> {
-  const specs = new Map((await networks.list()).map(({ id, spec }) => [id, spec]));
-  const proxies = (await swarm.control().services()).filter(isProxyService);
+export function routeRefusal(view: View, { isPlanned = false } = {}): RouteRefusal {
   return (service, { cluster, network, port }) => {
-    const proxy = proxies.find(({ spec }) => spec?.annotations?.name === proxyServiceName(cluster));
+    const proxy = view.find(byName.service, proxyServiceName(cluster)).find(isProxyService);
     if (proxy === undefined) return undefined;
-    const callee = workloadOfService(service, (id) => specs.get(id));
+    const callee = workloadIn(view, service);
     // The rules of a network that does not exist yet are unknown.
-    if (isPlanned && !specs.has(network)) return undefined;
+    if (isPlanned && view.get("network", network) === undefined) return undefined;
     // Proxies join networks by themselves, so their service lists none.
     const caller = {
       ...workloadOfService(proxy, () => undefined),

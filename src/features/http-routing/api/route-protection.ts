@@ -6,52 +6,41 @@ import type { Call } from "../../../lib/api/call.ts";
 import { decodeBody } from "../../../lib/api/go-json.ts";
 import { keptProtectionNotes } from "../../../lib/base/labels/protecting.ts";
 import { stackLabel } from "../../../lib/base/labels/stack.ts";
-import { type Secret, SecretSchema, type Service, ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { type Service, ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { RouteModules, ServiceChange } from "../../../swarm/feature/mod.ts";
+import { byName } from "../../../swarm/shared/mod.ts";
 import {
   affectsRoutes,
   describeRefusal,
   describeRouteOpening,
-  type EditedSwarm,
-  type FormerRoutes,
+  factsOf,
   forecastRoutes,
   foreignAliasWarnings,
-  formerRoutesKind,
+  formerRoutesIn,
   ignoredRouters,
   isRouted,
   misspeltSignIns,
   ownerOf,
   portsAroundGuards,
+  type Routing,
   readAccess,
-  readRoutingObjects,
   routeImpact,
-  routingState,
-  servicesAt,
+  routingIn,
+  versionsAt,
 } from "../mod.ts";
 import { httpOpeningsBody } from "./bodies.ts";
 import { routeRefusal } from "./route-policy.ts";
 
-async function readSwarm({ swarm, networks }: RouteModules): Promise<EditedSwarm> {
-  const { services, secrets, networkOf } = await readRoutingObjects(swarm.control(), networks);
-  return { services: () => services, secrets: () => secrets, networkOf };
-}
-
-export async function readFormerRoutes({
-  swarm,
-}: Pick<RouteModules, "swarm">): Promise<ReadonlyMap<string, FormerRoutes>> {
-  return new Map((await swarm.control().resources(formerRoutesKind)).map(({ name, value }) => [name, value]));
-}
-
 /** The warnings for a change that has been made. The leader's write has found its openings too, but Docker's protocol returns only the service. */
-export async function protectionWarnings(change: ServiceChange, modules: RouteModules): Promise<readonly string[]> {
+export function protectionWarnings(change: ServiceChange, modules: RouteModules): readonly string[] {
   const { before, after } = change;
   if (!isRouted(after) && !affectsRoutes(before, after)) return [];
-  const swarm = await readSwarm(modules);
+  const swarm = routingIn(modules.swarm.control().view());
   const labels = after.spec?.annotations?.labels ?? {};
   return [
     ...routeImpact(swarm, [change]).openings.map(describeRouteOpening),
-    ...foreignAliasWarnings(readAccess(after, routingState(swarm))),
+    ...foreignAliasWarnings(readAccess(after, factsOf(swarm))),
     ...misspeltSignIns(labels),
     ...ignoredRouters(labels),
   ];
@@ -65,32 +54,30 @@ export function rollbackWarnings({ before, after }: ServiceChange): readonly str
 
 export async function previewOpenings(call: Call, modules: RouteModules) {
   const { services, removed } = decodeBody(httpOpeningsBody, await call.json(), "changes of services");
-  const swarm = await readSwarm(modules);
-  const stored = new Map(swarm.services().map((one) => [ownerOf(one).name, one]));
+  const view = modules.swarm.control().view();
+  const storedAs = (name: string) => view.find(byName.service, name)[0];
   const meta = { createdAt: timestampFromDate(modules.clock.wall()) };
   const written = services.map((body) => {
     const spec = modules.parseServiceSpec(body);
     const name = spec.annotations?.name ?? "";
-    const before = stored.get(name);
+    const before = storedAs(name);
     return { before, after: { ...(before ?? create(ServiceSchema, { id: `new ${name}`, meta })), spec } };
   });
-  const former = await readFormerRoutes(modules);
-  const planned: EditedSwarm = {
-    ...swarm,
+  const swarm = routingIn(view);
+  const secrets = new Map(written.flatMap(({ after }) => plannedSecretsOf(after)));
+  const planned: Routing = {
+    routes: swarm.routes,
     networkOf: (id) => swarm.networkOf(id) ?? { name: id, driver: "overlay" },
-    secrets: () => [...written.flatMap(({ after }) => plannedSecretsOf(after)), ...swarm.secrets()],
-    former,
+    secretOf: (name) => swarm.secretOf(name) ?? secrets.get(name),
   };
-  const edits = [...written, ...removed.map((name) => ({ before: stored.get(name), after: undefined }))];
-  const { openings } = routeImpact(planned, edits);
-  const after = routingState(planned, servicesAt("after", { services: swarm.services(), edits }));
+  const edits = [...written, ...removed.map((name) => ({ before: storedAs(name), after: undefined }))];
+  const { openings } = routeImpact({ ...planned, former: formerRoutesIn(view) }, edits);
+  const problems = forecastRoutes({ swarm, planned, edits, refusal: routeRefusal(view, { isPlanned: true }) });
+
+  using _after = planned.routes.assume(versionsAt("after", edits));
+  const after = factsOf(planned);
   return {
-    problems: forecastRoutes({
-      before: routingState(swarm),
-      after,
-      edits,
-      refusal: await routeRefusal(modules, { isPlanned: true }),
-    }),
+    problems,
     openings: openings.map((one) => ({
       route: one.route,
       service: one.owner.name,
@@ -103,11 +90,11 @@ export async function previewOpenings(call: Call, modules: RouteModules) {
   };
 }
 
-/** The secrets that a deployment has yet to create. A label may name one as a certificate. */
-function plannedSecretsOf(service: Service): readonly Secret[] {
+/** The secrets that a deployment has yet to create, by name. A label may name one as a certificate. */
+function plannedSecretsOf(service: Service) {
   const runtime = service.spec?.task?.runtime;
   const labels = { [stackLabel]: ownerOf(service).stack };
   return (runtime?.case === "container" ? runtime.value.secrets : [])
     .filter(({ secretId }) => secretId === "")
-    .map(({ secretName: name }) => create(SecretSchema, { id: name, spec: { annotations: { name, labels } } }));
+    .map(({ secretName: name }) => [name, { id: name, labels }] as const);
 }

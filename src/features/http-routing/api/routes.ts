@@ -18,7 +18,9 @@ import {
   covers,
   disableProxies,
   enableProxies,
+  factsOf,
   findService,
+  formerRoutesIn,
   isProxyService,
   isRouted,
   planProxies,
@@ -32,12 +34,12 @@ import {
   readService,
   refusedRoutes,
   restoreProxies,
-  routingFacts,
+  routingIn,
 } from "../mod.ts";
 import { httpClusterBody, httpSettingsBody, httpWaitBody } from "./bodies.ts";
 import type { httpOperations } from "./contract.ts";
 import { routeRefusal } from "./route-policy.ts";
-import { previewOpenings, readFormerRoutes } from "./route-protection.ts";
+import { previewOpenings } from "./route-protection.ts";
 
 const { jsonRoute } = contractRoutes<typeof httpOperations, RouteModules>();
 
@@ -165,15 +167,12 @@ async function status(call: Call, { swarm, networks, clock, serviceStatus }: Rou
   );
   const serving = new Set(running.map(({ nodeId }) => nodeId));
   const objects = await readRoutingObjects(control, networks);
-  const refusal = await routeRefusal({ swarm, networks });
+  const refusal = routeRefusal(control.view());
   const [{ routes, unusableCertificates, missingNodes }, ports] = await Promise.all([
     readRouteStatus({ swarm, objects, clock, refusal }, call.gone),
     readClosedPorts({ swarm }, services.filter(isProxyService), call.gone),
   ]);
-  const closed = closedRoutes(await readFormerRoutes({ swarm }), {
-    services: objects.services,
-    facts: routingFacts(objects),
-  });
+  const closed = closedRoutes(formerRoutesIn(control.view()).all(), routingIn(control.view()));
   return {
     isEnabled: sets.length > 0,
     routes: routes.map((one) => ({
@@ -207,17 +206,15 @@ async function traffic(call: Call, modules: RouteModules) {
 }
 
 /** Warns of the service's own routes that are not served. */
-export async function routeWarnings(service: Service, modules: RouteModules): Promise<readonly string[]> {
+export function routeWarnings(service: Service, modules: RouteModules): readonly string[] {
   if (!isRouted(service)) return [];
-  const proxies = (await modules.swarm.control().services()).filter(isProxyService).map(proxySettingsOf);
+  const view = modules.swarm.control().view();
+  const facts = factsOf(routingIn(view));
+  const proxies = facts.proxySets().map(({ settings }) => settings);
   if (proxies.length === 0) return [];
-  const read = readService(
-    service,
-    routingFacts(await readRoutingObjects(modules.swarm.control(), modules.networks)),
-    proxies,
-  );
+  const read = readService(service, facts, proxies);
   if (read === undefined) return [];
-  const problems = [...read.faults, ...refusedRoutes(service, read.service, await routeRefusal(modules))];
+  const problems = [...read.faults, ...refusedRoutes(service, read.service, routeRefusal(view))];
   return problems.map(({ route, reason }) => `HTTP route ${route} is not served: ${reason}`);
 }
 

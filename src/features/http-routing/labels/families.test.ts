@@ -92,7 +92,11 @@ test("names of Traefik's labels count for all services", () => {
   const toHttps = { "traefik.http.middlewares.https-redirect.redirectscheme.scheme": "https" };
   const auth = { "traefik.http.middlewares.admin-auth.basicauth.users": "x" };
   const read = (of: Readonly<Record<string, string>>, ...others: readonly Readonly<Record<string, string>>[]) => {
-    const { entries, faults: problems } = readTraefik(facts(of), defaultSettings, new SharedNames([of, ...others]));
+    const { entries, faults: problems } = readTraefik(
+      facts(of),
+      defaultSettings,
+      new SharedNames(() => [of, ...others]),
+    );
     return [
       ...entries.map((one) => `${one.hosts.join()}:${one.port}${one.needsTls === true ? " by HTTPS" : ""}`),
       ...problems.map(({ reason }) => reason),

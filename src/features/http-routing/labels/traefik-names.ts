@@ -120,27 +120,19 @@ function linksOf({ defined, routers, callers, borrowed }: Names): Links {
 
 /** The names of all services' labels. In Traefik each counts for every service. */
 export class SharedNames {
-  readonly #defining = new Map<string, Names[]>();
-  readonly #calling = new Map<string, Names[]>();
-  readonly #routers = new Map<string, Set<string>>();
+  readonly #providing: (name: string) => readonly LabelRecord[];
+  readonly #providers = new Map<string, readonly Names[]>();
   readonly #definitions = new Map<string, Definition>();
 
-  /** @param records the labels of all services. Those that Traefik leaves out do not count. */
-  constructor(records: Iterable<LabelRecord>) {
-    for (const record of records) {
-      const names = namesIn(record);
-      if (truths.get(names.labels.get("enable") ?? "true") !== true) continue;
-      for (const name of names.defined) add(this.#defining, name, names);
-      for (const name of names.callers.keys()) add(this.#calling, name, names);
-      for (const [name, text] of names.routers)
-        this.#routers.set(name, (this.#routers.get(name) ?? new Set()).add(text));
-    }
+  /** @param providing finds at least the labels of all services that have a name among their `provided` links. */
+  constructor(providing: (name: string) => readonly LabelRecord[]) {
+    this.#providing = providing;
   }
 
   /** Whether several services define a router or middleware differently, such as `http.routers.web`. */
   isAmbiguous(name: string): boolean {
-    const isDefinedTwice = (this.#defining.get(name)?.length ?? 0) > 1;
-    return isDefinedTwice ? this.definitionOf(name).length === 0 : (this.#routers.get(name)?.size ?? 0) > 1;
+    if (this.#defining(name).length > 1) return this.definitionOf(name).length === 0;
+    return new Set(this.#providersOf(name).flatMap(({ routers }) => routers.get(name) ?? [])).size > 1;
   }
 
   /**
@@ -151,7 +143,7 @@ export class SharedNames {
     const own = namesIn(record);
     const away = new Set(
       [...own.callers].flatMap(([name, callers]) =>
-        name.startsWith(`${protocol}.`) && !name.includes("@") && this.#defining.has(name) ? callers : [],
+        name.startsWith(`${protocol}.`) && !name.includes("@") && this.#defining(name).length > 0 ? callers : [],
       ),
     );
     const labels = this.#withBorrowed(own);
@@ -159,7 +151,7 @@ export class SharedNames {
     const mine = [...own.labels].filter(([label]) => !/^\w+\.(routers|middlewares)\./.test(label));
     const called = [...own.defined].flatMap((name) => {
       if (!name.startsWith(`${protocol}.services.`)) return [];
-      return (this.#calling.get(name) ?? []).flatMap((names) =>
+      return this.#providersOf(`routers to ${name}`).flatMap((names) =>
         (names.callers.get(name) ?? []).map((router): Router => {
           const theirs = [...this.#withBorrowed(names)].filter(([label]) =>
             /^\w+\.(routers|middlewares)\./.test(label),
@@ -177,7 +169,7 @@ export class SharedNames {
    */
   definitionOf(name: string): Definition {
     return this.#definitions.getOrInsertComputed(name, () => {
-      const [first, ...others] = (this.#defining.get(name) ?? []).map(({ labels, definitions }) =>
+      const [first, ...others] = this.#defining(name).map(({ labels, definitions }) =>
         definitions.getOrInsertComputed(name, () => {
           const below = [...labels]
             .filter(([label]) => label.startsWith(`${name}.`))
@@ -187,6 +179,16 @@ export class SharedNames {
       );
       return first !== undefined && others.every(({ text }) => text === first.text) ? first.labels : [];
     });
+  }
+
+  #defining(name: string): readonly Names[] {
+    return this.#providersOf(name).filter(({ defined }) => defined.has(name));
+  }
+
+  /** Labels that Traefik leaves out do not count. */
+  #providersOf(name: string): readonly Names[] {
+    const isEnabled = ({ labels }: Names) => truths.get(labels.get("enable") ?? "true") === true;
+    return this.#providers.getOrInsertComputed(name, () => this.#providing(name).map(namesIn).filter(isEnabled));
   }
 
   /** The labels, with those of middlewares that other services define. */
@@ -204,12 +206,6 @@ export function definitionIn(
 ): Labels {
   const own = [...labels].filter(([label]) => label.startsWith(`${name}.`));
   return new Map(own.length > 0 ? own : names.definitionOf(name));
-}
-
-function add(all: Map<string, Names[]>, name: string, names: Names): void {
-  const before = all.get(name);
-  if (before === undefined) all.set(name, [names]);
-  else before.push(names);
 }
 
 export function namesOf(labels: Labels, kind: `${Protocol}.${"routers" | "services"}`): readonly string[] {

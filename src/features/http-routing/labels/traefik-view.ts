@@ -68,15 +68,19 @@ export class TraefikView {
     traefikLinks(this.apply(service).labels);
   }
 
-  /** The names in the labels of all services, in Traefik's files, and in the labels that its own service had. */
-  namesOf(services: readonly Labelled[]): SharedNames {
-    const records = services.map((service) => this.apply(service).labels);
-    const defined = new Set(records.flatMap((record) => traefikLinks(record).provided));
+  /**
+   * The names in the labels of all services, in Traefik's files, and in the labels that its own service had.
+   * @param providing finds at least the services whose applied labels provide a name.
+   */
+  namesOf(providing: (name: string) => readonly Labelled[]): SharedNames {
+    const recordsOf = (name: string) => providing(name).map((service) => this.apply(service).labels);
+    const isDefined = (name: string) => recordsOf(name).some((record) => traefikLinks(record).provided.includes(name));
     const kept = Object.entries(this.#traefik.service?.middlewares ?? {}).filter(
-      ([label]) => !defined.has(label.toLowerCase().split(".", 4).slice(1).join(".")),
+      ([label]) => !isDefined(label.toLowerCase().split(".", 4).slice(1).join(".")),
     );
     this.#fromFiles ??= this.#withEntryPoints(traefikLabels(this.#traefik.definitions));
-    return new SharedNames([...records, this.#fromFiles.labels, Object.fromEntries(kept)]);
+    const own = [this.#fromFiles.labels, Object.fromEntries(kept)];
+    return new SharedNames((name) => [...recordsOf(name), ...own]);
   }
 
   #apply(service: Labelled): AppliedLabels {

@@ -28,7 +28,7 @@ export function hasTraefik(labels: Readonly<Record<string, string>>): boolean {
 export function readTraefik(
   facts: ServiceFacts,
   proxies: Listening = defaultSettings,
-  names = new SharedNames([facts.labels]),
+  names = new SharedNames(() => [facts.labels]),
   peers: Peers = noPeers,
 ): Reading {
   const own = traefikLabels(facts.labels);

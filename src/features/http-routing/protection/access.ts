@@ -10,12 +10,6 @@ import { servingOf } from "../serving.ts";
 import { entriesOf } from "../table.ts";
 import { type Guard, guardsOf, liftedGuards, requestedGuards } from "./guards.ts";
 
-/** All services of a swarm at one moment. */
-export interface RoutingState {
-  readonly services: readonly Service[];
-  readonly facts: SwarmFacts;
-}
-
 export interface Owner {
   readonly name: string;
   /** Empty for a service that is in no stack. */
@@ -106,12 +100,12 @@ export function missingPartner(from: Party, taker: Party): readonly string[] {
 }
 
 /** @param consumed gets the names that were looked up in other services. */
-export function readAccess(service: Service, state: RoutingState, consumed = new Set<string>()): ServiceAccess {
+export function readAccess(service: Service, facts: SwarmFacts, consumed = new Set<string>()): ServiceAccess {
   const labels = service.spec?.annotations?.labels ?? {};
-  const proxies = state.facts.proxySets().map(({ settings }) => settings);
-  const read = readService(service, state.facts, proxies);
+  const proxies = facts.proxySets().map(({ settings }) => settings);
+  const read = readService(service, facts, proxies);
   for (const name of read?.consumed ?? []) consumed.add(name);
-  const traefik = read && servingOf(service, state.facts, proxies).traefik;
+  const traefik = read && servingOf(service, facts, proxies).traefik;
   const definitionOf = (name: string) => {
     consumed.add(name);
     return traefik?.names.definitionOf(name) ?? [];
@@ -129,7 +123,7 @@ export function readAccess(service: Service, state: RoutingState, consumed = new
     owner,
     cluster: read?.service.cluster ?? "",
     redirects: read?.service.redirects ?? [],
-    routes: read === undefined ? [] : accessOfRoutes(read, { owner, requested, consent, state, labels }),
+    routes: read === undefined ? [] : accessOfRoutes(read, { owner, requested, consent, facts, labels }),
     faulty: read?.faults.map(({ route }) => route) ?? [],
     requested,
   };
@@ -139,11 +133,11 @@ function accessOfRoutes(
   { service }: ReadService,
   context: Pick<ServiceAccess, "requested" | "consent"> & {
     readonly owner: Owner;
-    readonly state: RoutingState;
+    readonly facts: SwarmFacts;
     readonly labels: Labels;
   },
 ): readonly RouteAccess[] {
-  const { owner, requested, consent, state, labels } = context;
+  const { owner, requested, consent, facts, labels } = context;
   const { id, cluster = "", createdMs } = service;
   const whenClosed = [...new Set(requested.flatMap(({ guards }) => guards))];
   return entriesOf(service).map((entry) => {
@@ -156,15 +150,15 @@ function accessOfRoutes(
       entry,
       isServed: hasTasks(entry) && entry.byTls !== "never",
       guards: middlewares[0]?.kind === "closed" ? whenClosed : guardsOf(entry),
-      signIns: middlewares.flatMap((one) => (one.kind === "forward-auth" ? signInOf(one, state, labels) : [])),
+      signIns: middlewares.flatMap((one) => (one.kind === "forward-auth" ? signInOf(one, facts, labels) : [])),
     };
     return { ...route, consent, key: JSON.stringify(route) };
   });
 }
 
-function signInOf({ callee, origin }: ForwardAuth, { services }: RoutingState, labels: Labels): SignIn {
+function signInOf({ callee, origin }: ForwardAuth, facts: SwarmFacts, labels: Labels): SignIn {
   const calledAs = new URL(origin).hostname.replace(/^tasks\./, "");
-  const service = services.find(({ id }) => id === callee.target?.serviceId);
+  const service = callee.target && facts.serviceOf(callee.target.serviceId);
   const owner = service === undefined ? { name: calledAs, stack: "" } : ownerOf(service);
   const namesIt = ([label, url]: readonly [string, string]) =>
     /^weft\.http\.auth$|\.forwardauth\.address$/i.test(label) && URL.parse(url)?.origin === new URL(origin).origin;

@@ -1,7 +1,6 @@
 // While the service of a protected route is absent, the proxies answer 503, so that no open route gets its requests.
 import { isForPlain, type Match, type RoutedService } from "../model.ts";
-import { missingPartner, type RoutingState } from "./access.ts";
-import { readAllAccess } from "./access-cache.ts";
+import { missingPartner } from "./access.ts";
 import {
   type FormerRoute,
   type FormerRoutes,
@@ -11,7 +10,8 @@ import {
   restoredRoutes,
 } from "./former-routes.ts";
 import { successors, weakening, withClientList } from "./openings.ts";
-import { byHost, isSameService, type Rerouting } from "./rerouting.ts";
+import { type byHost, isSameService, type Rerouting } from "./rerouting.ts";
+import { type Routing, refreshedRoutes } from "./routing.ts";
 
 export interface ClosedRoute {
   readonly group: string;
@@ -26,10 +26,11 @@ export interface ClosedRoute {
 
 type RoutesOn = ReturnType<typeof byHost>;
 
-/** The stored routes whose requests would go to a route that protects less. Pure. */
-export function closedRoutes(former: ReadonlyMap<string, FormerRoutes>, state: RoutingState): readonly ClosedRoute[] {
+/** The stored routes whose requests would go to a route that protects less. */
+export function closedRoutes(former: ReadonlyMap<string, FormerRoutes>, routing: Routing): readonly ClosedRoute[] {
   if (![...former.values()].some(({ history }) => history.some(isRefusing))) return [];
-  return closedRoutesAmong(former, byHost([...readAllAccess(state).values()].flatMap(({ routes }) => routes)));
+  const routes = refreshedRoutes(routing);
+  return closedRoutesAmong(former, (host) => routes.routesOn(host));
 }
 
 export function closedRoutesAmong(
@@ -54,13 +55,13 @@ export function closedRoutesAmong(
   );
 }
 
-interface Surroundings {
+interface GroupContext {
   readonly group: string;
   readonly routesOn: RoutesOn;
 }
 
 /** Leaves out each host whose requests have gone to services that say so. Returns `history` if there is none. */
-export function withoutLiftedRoutes(history: readonly FormerRoute[], around: Surroundings): readonly FormerRoute[] {
+export function withoutLiftedRoutes(history: readonly FormerRoute[], around: GroupContext): readonly FormerRoute[] {
   let isChanged = false;
   const kept = history.flatMap((route) => {
     const falls = isRestricted(route) ? Map.groupBy(fallsOf(route, around), ({ host }) => host) : undefined;
@@ -79,7 +80,7 @@ function isRefusing(route: FormerRoute): boolean {
 }
 
 /** The requests of a stored route that would go to one that protects less, with the labels that this one lacks. */
-function fallsOf(route: FormerRoute, { group, routesOn }: Surroundings) {
+function fallsOf(route: FormerRoute, { group, routesOn }: GroupContext) {
   // A closed route has the rank of a protected one.
   return successors(restoredRoutes([{ ...route, isProtected: true }], group), routesOn).flatMap((rerouting) => {
     const missing = missingForFall(rerouting);

@@ -1,12 +1,15 @@
 // The record of the routes that a stack has stopped serving.
 
 import * as z from "zod";
+import type { WeftResource } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import {
   type Draft,
+  decodeResources,
   encodedResourceOf,
+  indexOf,
   type ResourceKind,
-  readResource,
   resourceId,
+  resourcesByKind,
   type View,
   writeResource,
 } from "../../../swarm/shared/mod.ts";
@@ -24,18 +27,50 @@ const decoded = new WeakMap<object, FormerRoutes>();
 
 export function formerRoutesOf(view: Pick<View, "get">, group: string): FormerRoutes {
   const stored = view.get("resource", resourceId(formerRoutesKind.name, group));
-  return (
-    (stored && decoded.getOrInsertComputed(stored, () => readResource(view, formerRoutesKind, group) ?? noRoutes)) ??
-    noRoutes
-  );
+  return stored === undefined ? noRoutes : decode(stored);
 }
 
-/** By the names of their stacks. */
-export function formerRoutesIn(view: Pick<View, "get" | "list">): ReadonlyMap<string, FormerRoutes> {
-  const stored = view.list("resource").map(encodedResourceOf);
-  return new Map(
-    stored.filter(({ kind }) => kind === formerRoutesKind.name).map(({ name }) => [name, formerRoutesOf(view, name)]),
-  );
+function decode(stored: WeftResource): FormerRoutes {
+  const read = () => decodeResources(formerRoutesKind, [encodedResourceOf(stored)])[0]?.value ?? noRoutes;
+  return decoded.getOrInsertComputed(stored, read);
+}
+
+/** Finds records. Several are returned by the names of their stacks. */
+export interface FormerRecords {
+  of(group: string): FormerRoutes;
+  all(): ReadonlyMap<string, FormerRoutes>;
+  /** Those of these stacks, and those that have a service of one of these names or a route for one of these hosts. */
+  around(wanted: Readonly<Record<"groups" | "names" | "hosts", readonly string[]>>): ReadonlyMap<string, FormerRoutes>;
+}
+
+export const noFormerRecords: FormerRecords = { of: () => noRoutes, all: () => new Map(), around: () => new Map() };
+
+const byContent = indexOf("resource", (stored) => {
+  const { kind, name: group } = encodedResourceOf(stored);
+  if (kind !== formerRoutesKind.name) return [];
+  const { removed, history } = decode(stored);
+  return [
+    `group ${group}`,
+    ...removed.map(({ name }) => `service ${name}`),
+    ...history.flatMap(({ entry }) => entry.hosts.map((host) => `host ${host}`)),
+  ];
+});
+
+export function formerRoutesIn(view: Pick<View, "get" | "find">): FormerRecords {
+  const byGroup = (all: readonly WeftResource[]) =>
+    new Map(all.map((one) => [encodedResourceOf(one).name, decode(one)]));
+  return {
+    of: (group) => formerRoutesOf(view, group),
+    all: () => byGroup(view.find(resourcesByKind, formerRoutesKind.name)),
+    around({ groups, names, hosts }) {
+      const keys = new Set([
+        ...groups.map((group) => `group ${group}`),
+        ...names.map((name) => `service ${name}`),
+        ...hosts.map((host) => `host ${host}`),
+      ]);
+      return byGroup([...keys].flatMap((key) => view.find(byContent, key)));
+    },
+  };
 }
 
 /** Limits the JSON of each of a record's two lists. Every node gets the record whenever it changes. */

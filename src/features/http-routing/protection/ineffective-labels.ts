@@ -29,7 +29,7 @@ export function misspeltSignIns(labels: Labels): readonly string[] {
 /** One message for each protected router of Traefik that Docker's labels replace by an unprotected route. */
 export function ignoredRouters(labels: Labels): readonly string[] {
   if (!hasDockerLabels(labels) || hasSignIn(labels)) return [];
-  const names = new SharedNames([labels]);
+  const names = new SharedNames(() => [labels]);
   return names
     .routersOf(labels, "http")
     .filter((router) => requestedGuards({}, { ...router, names }).length > 0)

@@ -56,7 +56,7 @@ export function describeRefusal(openings: readonly Opening[]): string {
 }
 
 interface StateChange {
-  /** All services, by their names. */
+  /** All services, or their `Surroundings`, by their names. */
   readonly before: ReadonlyMap<string, ServiceAccess>;
   readonly after: ReadonlyMap<string, ServiceAccess>;
   /** By the names of their stacks. */

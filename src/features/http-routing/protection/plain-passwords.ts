@@ -1,6 +1,5 @@
 import type { SwarmMigration } from "../../../swarm/shared/mod.ts";
-import { readAllAccess } from "./access-cache.ts";
-import { routingObjectsIn, routingState } from "./route-openings.ts";
+import { refreshedRoutes, routingIn } from "./routing.ts";
 
 /**
  * Up to 0.8.0, a route without a certificate asked for its password in plain HTTP. A proxy in front may have ended TLS,
@@ -9,7 +8,8 @@ import { routingObjectsIn, routingState } from "./route-openings.ts";
 export const plainPasswordsMigration: SwarmMigration = {
   name: "plain-passwords",
   plan: (view) =>
-    [...readAllAccess(routingState(routingObjectsIn(view))).values()]
+    refreshedRoutes(routingIn(view))
+      .all()
       .filter(
         ({ service, routes }) => !service.weftAsksInPlain && routes.some(({ guards }) => guards.includes("password")),
       )

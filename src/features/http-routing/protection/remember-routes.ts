@@ -1,8 +1,8 @@
 // Stores the protected routes that a change takes away, and forgets those that a label gives up.
 import { type Draft, dropOldest, isOneOff } from "../../../swarm/shared/mod.ts";
-import type { AccessChange, ServiceAccess } from "./access.ts";
+import type { AccessChange } from "./access.ts";
 import { closedRoutesAmong, withoutLiftedRoutes } from "./closed-routes.ts";
-import { formerRoutesIn, formerRoutesKind, formerRoutesOf, writeFormerRoutes } from "./former-records.ts";
+import { formerRoutesKind, formerRoutesOf, writeFormerRoutes } from "./former-records.ts";
 import {
   type FormerRoutes,
   formerServiceOf,
@@ -11,47 +11,49 @@ import {
   isSuspended,
   withGivenUpRoutes,
 } from "./former-routes.ts";
-import { byHost } from "./rerouting.ts";
-
-type AllAccess = ReadonlyMap<string, ServiceAccess>;
+import type { RouteIndex } from "./route-index.ts";
+import type { Surroundings } from "./surroundings.ts";
 
 /** Limits a swarm that gives each preview a new stack. */
 const maxRemovedStacks = 100;
 
-export function rememberRoutes(draft: Draft, { before, after }: Record<"before" | "after", AllAccess>): void {
+/** @param routes as they are after the change. */
+export function rememberRoutes(draft: Draft, { before, after, former }: Surroundings, routes: RouteIndex): void {
   const changes = Array.from(before, ([name, old]) => ({ old, next: after.get(name) })).filter(
     ({ old, next }) => old !== next && !isOneOff(old.service.spec?.annotations),
   );
-  for (const [group, ofGroup] of Map.groupBy(changes, ({ old }) => groupOf(old.owner))) {
+  const changesByGroup = Map.groupBy(changes, ({ old }) => groupOf(old.owner));
+  const comparedIds = new Set(after.values().map(({ service }) => service.id));
+  const restricted = before.values().filter((one) => one.routes.some(isRestricted));
+  const restrictedGroups = new Set(restricted.map(({ owner }) => groupOf(owner)));
+  for (const [group, ofGroup] of changesByGroup) {
     const { removed, history } = formerRoutesOf(draft, group);
-    const routes = [...before.values()].flatMap((one) => (groupOf(one.owner) === group ? one.routes : []));
     // Open routes matter only beside protected ones, whichever of them goes first.
-    const hasProtection = [...history, ...routes].some(isRestricted);
+    const hasProtection =
+      history.some(isRestricted) || restrictedGroups.has(group) || routes.hasRestricted(group, comparedIds);
     writeFormerRoutes(draft, group, {
       removed: ofGroup.reduce(withSuspendedService, removed),
       history: hasProtection ? ofGroup.reduce(withGivenUpRoutes, history) : history,
     });
   }
 
-  const stored = formerRoutesIn(draft);
-  if (stored.size === 0) return;
-  const routesOn = byHost([...after.values()].flatMap(({ routes }) => routes));
-  for (const [group, former] of stored) {
-    const removed = former.removed.filter(({ name, routers }) => {
+  const routesOn = (host: string) => routes.routesOn(host);
+  let hasRecord = false;
+  for (const group of new Set([...former.keys(), ...changesByGroup.keys()])) {
+    const stored = formerRoutesOf(draft, group);
+    hasRecord ||= stored.removed.length + stored.history.length > 0;
+    const removed = stored.removed.filter(({ name, routers }) => {
       const present = after.get(name);
       return present === undefined ? routers !== undefined : isSuspended(present);
     });
-    const history = withoutLiftedRoutes(former.history, { group, routesOn });
-    if (removed.length < former.removed.length || history !== former.history)
+    const history = withoutLiftedRoutes(stored.history, { group, routesOn });
+    if (removed.length < stored.removed.length || history !== stored.history)
       writeFormerRoutes(draft, group, { removed, history });
   }
 
-  const needed = () =>
-    new Set([
-      ...[...after.values()].map(({ owner }) => groupOf(owner)),
-      ...closedRoutesAmong(stored, routesOn).map(({ group }) => group),
-    ]);
-  dropOldest(draft, formerRoutesKind, { limit: maxRemovedStacks, needed });
+  const isNeeded = (group: string) =>
+    routes.hasGroup(group) || closedRoutesAmong(new Map([[group, formerRoutesOf(draft, group)]]), routesOn).length > 0;
+  if (hasRecord) dropOldest(draft, formerRoutesKind, { limit: maxRemovedStacks, isNeeded });
 }
 
 /** Adds what protected a service that stops serving. An entry without routers says that nothing did. */

@@ -1,4 +1,5 @@
 // policy/leader/route-protection.test.ts has the usual openings, with their events and locks. These are the borders.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
@@ -8,6 +9,7 @@ import { proxyService } from "../proxy-service.ts";
 import { withRules } from "../proxy-sets.ts";
 import { defaultTraefik } from "../traefik-settings/model.ts";
 import { routeImpact } from "./route-openings.ts";
+import { routingAmong } from "./testing.ts";
 
 type Labels = Readonly<Record<string, string>>;
 /** Labels by the name of the service. `prod_web` is in the stack `prod`, and `web` in none. */
@@ -30,11 +32,7 @@ function servicesOf(services: Services) {
 
 function openings(existing: Services, changed: Services, removed?: string): readonly string[] {
   const services = [proxies, ...servicesOf({ prod_auth: {}, sso_auth: {}, test_auth: {}, ...existing })];
-  const swarm = {
-    services: () => services,
-    secrets: () => [],
-    networkOf: (name: string) => ({ name, driver: "overlay" }),
-  };
+  const swarm = routingAmong(services);
   const edits = servicesOf(changed).map((after) => ({ before: services.find(({ id }) => id === after.id), after }));
   const removals = services.filter(({ id }) => id === removed).map((before) => ({ before, after: undefined }));
   return routeImpact(swarm, [...edits, ...removals]).openings.map(({ route, effect }) => `${route} ${effect}`);

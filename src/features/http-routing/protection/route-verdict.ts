@@ -8,25 +8,36 @@ import type { Draft, RollbackPlan, View } from "../../../swarm/shared/mod.ts";
 import { formerRoutesIn } from "./former-records.ts";
 import { describeRefusal } from "./openings.ts";
 import { rememberRoutes } from "./remember-routes.ts";
-import { type RouteImpact, routeImpact, routingObjectsIn, type ServiceEdit } from "./route-openings.ts";
+import { type RouteImpact, routeImpact, type ServiceEdit, versionsAt } from "./route-openings.ts";
+import { refreshedRoutes, routingIn } from "./routing.ts";
 
 interface RouteVerdict extends RouteImpact {
+  readonly edit: ServiceEdit;
   /** Why the edit is refused; undefined if it is not. */
   readonly violation: string | undefined;
 }
 
 /** A removal is never refused. The proxies close what it would open: see closed-routes.ts. */
-function routeVerdict(view: Pick<View, "get" | "list">, edit: ServiceEdit): RouteVerdict {
-  const impact = routeImpact({ ...routingObjectsIn(view), former: formerRoutesIn(view) }, [edit]);
+function routeVerdict(view: View, edit: ServiceEdit): RouteVerdict {
+  const impact = routeImpact({ ...routingIn(view), former: formerRoutesIn(view) }, [edit]);
   const refused = impact.openings.filter(({ missing }) => missing.length > 0);
   const isRefused = edit.after !== undefined && refused.length > 0;
-  return { ...impact, violation: isRefused ? describeRefusal(refused) : undefined };
+  return { ...impact, edit, violation: isRefused ? describeRefusal(refused) : undefined };
 }
 
 /** Writes what must be stored with a change of a service, so that later changes open no route. */
-function applyRouteVerdict(draft: Draft, { callers, access }: RouteVerdict): void {
+function applyRouteVerdict(draft: Draft, { edit, callers, access }: RouteVerdict): void {
   for (const caller of callers) draft.put("service", caller);
-  if (access !== undefined) rememberRoutes(draft, access);
+  if (access === undefined) return;
+
+  // The draft gets a rollback only afterwards.
+  const routing = routingIn(draft);
+  using _after = routing.routes.assume(new Map([...versionsAt("after", [edit]), ...callers.map(withId)]));
+  rememberRoutes(draft, access, refreshedRoutes(routing));
+}
+
+function withId(service: Service): readonly [string, Service] {
+  return [service.id, service];
 }
 
 /**

@@ -1,17 +1,13 @@
 // Several stacks may have a service with the same alias. None of them may inherit the sign-in of another's routes.
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import type { Owner, RoutingState, ServiceAccess } from "./access.ts";
-import { readAllAccess } from "./access-cache.ts";
+import type { Owner, ServiceAccess } from "./access.ts";
 
 /**
- * The services that call one of these for their sign-in by an alias, with the alias bound to its present stack. Leaves
+ * The callers that call one of these for their sign-in by an alias, with the alias bound to its present stack. Leaves
  * out those in which it is bound already. Pure.
  */
-export function withBoundAliases(state: RoutingState, callees: readonly Owner[]): readonly Service[] {
+export function withBoundAliases(callers: readonly ServiceAccess[], callees: readonly Owner[]): readonly Service[] {
   const isCallee = ({ name }: Owner) => callees.some((one) => one.name === name);
-  const callers = [...readAllAccess(state).values()].filter(({ routes }) =>
-    routes.some(({ signIns }) => signIns.some(isCallee)),
-  );
   return callers.flatMap((access) => {
     const { service } = access;
     const added = aliasedSignIns(access)

@@ -54,7 +54,8 @@ function onlyEntryPointOf(services: Labelled): string | undefined {
 
 /** Each as `SERVICE/ROUTER`, with the service that has the router's labels. */
 function plainRoutersOf(services: Labelled): readonly string[] {
-  const names = new SharedNames(services.map(({ labels }) => labels));
+  const records = services.map(({ labels }) => labels);
+  const names = new SharedNames(() => records);
   const served = new Set<string>();
   const closed = new Set<string>();
   for (const { labels } of services) {

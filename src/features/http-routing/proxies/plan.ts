@@ -5,6 +5,7 @@ import { type Secret, type Service, ServiceSchema } from "../../../lib/wire/gen/
 import type { ServiceRecords } from "../../../swarm/shared/mod.ts";
 import { defaultSettings, type ProxySettings } from "../haproxy/settings.ts";
 import { describeRouteOpening } from "../protection/openings.ts";
+import { RouteIndex } from "../protection/route-index.ts";
 import { routeImpact } from "../protection/route-openings.ts";
 import { proxyService, proxyServiceName } from "../proxy-service.ts";
 import { encodeRules, type LabelRules, proxySetOf, withRules } from "../proxy-sets.ts";
@@ -87,7 +88,7 @@ export function planProxies(swarm: RoutingObjects, request: ProxiesRequest): Pro
   const routes = routeEffects(others, routingFacts(swarm), next);
   const httpsOnly =
     settings.defaultCertificate === "self-signed" ? [] : httpsOnlyHosts(others, { swarm: next, cluster });
-  const objects = { networkOf: swarm.networkOf, secrets: () => swarm.secrets, services: () => swarm.services };
+  const objects = { ...routingFacts(swarm), routes: new RouteIndex(swarm.services) };
   const { openings } = routeImpact(objects, [{ before, after }]);
   const warnings = openings.map((one) => `Warning: ${describeRouteOpening(one)}`);
   return {

@@ -1,16 +1,24 @@
-import type { RecordKind } from "../../../swarm/shared/mod.ts";
+import { indexOf, nameOfService, type RecordKind, type View } from "../../../swarm/shared/mod.ts";
 import { covers } from "../certificates.ts";
 import { readKnownCertificates } from "../known-certificates.ts";
 import { accountSecretName, parseAccountLabels, parseCertificateLabels } from "../orders/account.ts";
-import { proxySetOf } from "../proxy-sets.ts";
+import { factsOf, routingIn } from "../protection/routing.ts";
 import { namesSecrets } from "../service.ts";
+
+function hasProxies(view: View): boolean {
+  return factsOf(routingIn(view)).proxySets().length > 0;
+}
+
+const servicesBySecretName = indexOf("service", (service) =>
+  namesSecrets(service) ? Object.values(service.spec?.annotations?.labels ?? {}) : [],
+);
 
 /** The account at the certificate authority. It needs the certificates that it has ordered, and the DNS credentials. */
 export const accountKind: RecordKind<ReturnType<typeof parseAccountLabels>> = {
   type: "secret",
   parse: ({ name, labels }) => (name === accountSecretName ? parseAccountLabels(labels) : undefined),
   async useOf({ type, id, name, labels }, [account], control) {
-    if (type !== "secret" || account === undefined || !(await control.services()).some(proxySetOf)) return undefined;
+    if (type !== "secret" || account === undefined || !hasProxies(control.view())) return undefined;
     const by = "automatic certificates";
     if (name === account.choice?.dnsProvider?.secret) return { by };
     const isOwn = id === account.id || parseCertificateLabels(labels)?.isOrdered;
@@ -23,11 +31,9 @@ export const certificateKind: RecordKind<{ readonly isOrdered: boolean; readonly
   type: "secret",
   parse: ({ labels }) => parseCertificateLabels(labels),
   async useOf({ type, id, name }, certificates, control) {
-    const services = await control.services();
-    if (type !== "secret" || !services.some(proxySetOf)) return undefined;
-    const naming = services.filter(namesSecrets).flatMap(({ spec }) => spec?.annotations ?? []);
-    const user = naming.find(({ labels }) => Object.values(labels).includes(name));
-    if (user !== undefined) return { by: `the HTTP routes of ${user.name}` };
+    if (type !== "secret" || !hasProxies(control.view())) return undefined;
+    const [user] = control.view().find(servicesBySecretName, name, 1);
+    if (user !== undefined) return { by: `the HTTP routes of ${nameOfService(user)}` };
     if (!certificates.some((one) => one.id === id)) return undefined;
     const { known } = await readKnownCertificates(control, []);
     const { names = [], endsMs = 0 } = known.find((one) => one.id === id) ?? {};

@@ -1,7 +1,6 @@
 // Remembers what protected the removed services and networks of a stack. Without that, `docker stack rm` and a
 // deployment of an old file would open them.
 import * as z from "zod";
-import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import { textMap } from "../../../lib/wire/json/fields.ts";
 import {
   type Draft,
@@ -9,6 +8,7 @@ import {
   type ResourceKind,
   readResource,
   resourceId,
+  servicesByStack,
   type View,
   writeResource,
 } from "../../../swarm/shared/mod.ts";
@@ -52,8 +52,8 @@ export function writeFormerLabels(draft: Draft, stack: string, { services, netwo
   const kept = services.toSorted((a, b) => Number(wasProtected(a)) - Number(wasProtected(b))).slice(-limits.services);
   const json = JSON.stringify({ services: kept, networks: networks.slice(-limits.services) });
   writeResource(draft, { kind: formerLabelsKind.name, name: stack, json });
-  const needed = () => new Set(draft.list("service").map(({ spec }) => spec?.annotations?.labels[stackLabel] ?? ""));
-  dropOldest(draft, formerLabelsKind, { limit: limits.removedStacks, needed });
+  const isNeeded = (name: string) => draft.find(servicesByStack, name, 1).length > 0;
+  dropOldest(draft, formerLabelsKind, { limit: limits.removedStacks, isNeeded });
 }
 
 export function wasProtected({ labels }: Pick<FormerService, "labels">): boolean {

@@ -8,7 +8,8 @@ import { ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { AnnotationsSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { objects } from "../../../swarm/manager/control/testing-services.ts";
 import { writeResource } from "../../../swarm/shared/mod.ts";
-import { readAllAccess, routingObjectsIn, routingState } from "../../http-routing/mod.ts";
+import { routingIn } from "../../http-routing/mod.ts";
+import { readAllAccess } from "../../http-routing/protection/testing.ts";
 import { removeSpentLocks } from "./lock-migration.ts";
 import { admin, change, features, openSwarm, password, site, siteAndAdmin, stored, visit } from "./testing-routes.ts";
 
@@ -91,7 +92,7 @@ test("only a password from before the upgrade is asked for in plain HTTP", async
   await migrate();
   await change("prod_web", { ...site, ...password, version: "2" });
   await change("prod_admin", { ...admin, ...password });
-  const all = readAllAccess(routingState(routingObjectsIn(objects)));
+  const all = readAllAccess(objects.list("service"), routingIn(objects).networkOf);
   const hides = (name: string) => all.get(name)?.routes[0]?.entry.options.hidesPassword;
   assert.deepEqual([hides("prod_web"), hides("prod_admin")], [undefined, true]);
 });

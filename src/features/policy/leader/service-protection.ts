@@ -13,9 +13,11 @@ import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { Mount_Type } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import {
+  byName,
   containerOf,
   type Draft,
   effectiveNameOf,
+  indexOf,
   isOneOff,
   labelledPortsOf,
   type RollbackPlan,
@@ -54,7 +56,7 @@ function refusalOfNew(view: View, service: Service): string | undefined {
   const annotations = service.spec?.annotations;
   if (isOneOff(annotations)) {
     const name = effectiveNameOf(annotations);
-    const original = view.list("service").find((one) => ownerOf(one).name === name);
+    const [original] = view.find(byName.service, name);
     return original && refusalOfUpdate(view, { before: original, after: service });
   }
   const refusals = predecessorsOf(view, service).map((former) => {
@@ -104,6 +106,8 @@ function describeService(service: Service): FormerService {
   };
 }
 
+const protectedByStack = indexOf("service", (one) => (wasProtected(describeService(one)) ? [ownerOf(one).stack] : []));
+
 /** Remembers what protected a stack's removed service, until it is back. */
 export function rememberService(draft: Draft, { before, after }: Omit<ServiceRequest, "isRollback">): void {
   const service = before ?? after;
@@ -117,9 +121,8 @@ export function rememberService(draft: Draft, { before, after }: Omit<ServiceReq
   }
   if (owner.stack === "") return;
   const removed = describeService(service);
-  const others = draft.list("service").filter((one) => ownerOf(one).stack === owner.stack);
-  const all = [removed, ...former.services, ...others.map(describeService)];
-  if (!all.some(wasProtected)) return;
+  const hasProtected = draft.find(protectedByStack, owner.stack, 1).length > 0;
+  if (!hasProtected && ![removed, ...former.services].some(wasProtected)) return;
   const services = [...former.services.filter(({ name }) => name !== owner.name), removed];
   writeFormerLabels(draft, owner.stack, { ...former, services });
 }

@@ -1,9 +1,9 @@
 // A manager whose services have HTTP routes, and a model of what their visitors get.
 
 import assert from "node:assert/strict";
-import { clone, create } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import { silentLog } from "../../../lib/base/log.ts";
-import { NetworkSchema, type Service, ServiceSchema, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { NetworkSchema, type Service, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { objects, openServices, services, specOf, versionOf } from "../../../swarm/manager/control/testing-services.ts";
 import { swarmChangeOf } from "../../../swarm/shared/swarm-changes.ts";
 import {
@@ -12,17 +12,13 @@ import {
   describeRouteOpening,
   findOpenings,
   proxyService,
-  readAllAccess,
+  routeImpact,
   routeTable,
+  routingIn,
+  versionsAt,
   withRules,
 } from "../../http-routing/mod.ts";
-import { formerRoutesIn } from "../../http-routing/protection/former-records.ts";
-import {
-  routeImpact,
-  routingObjectsIn,
-  routingState,
-  servicesAt,
-} from "../../http-routing/protection/route-openings.ts";
+import { readAllAccess } from "../../http-routing/protection/testing.ts";
 import { ReceivedRoutes } from "../../http-routing/received-routes.ts";
 import { RoutePublisher } from "../../http-routing/route-publisher.ts";
 import { httpRoutingSwarmHooks } from "../../http-routing/swarm-hooks.ts";
@@ -55,14 +51,19 @@ export async function openSwarm(): Promise<void> {
 
 export const stored = (name: string) => objects.list("service").find(({ spec }) => spec?.annotations?.name === name);
 
-/** Changes a service such as `prod_web`, checks that the event agrees with the warnings, and returns these. */
-export async function change(name: string, to: Labels | "rollback" | "remove"): Promise<string> {
+/** The spec of a service such as `prod_web`: it is in the stack and on the network `prod`, with the alias `web`. */
+export function specWith(name: string, own: Labels) {
   const [stack = "", alias = ""] = name.split("_");
-  const labels = { "com.docker.stack.namespace": stack, "weft.port.http": "80", ...(typeof to === "object" && to) };
-  const spec = specOf(name, {
+  const labels = { "com.docker.stack.namespace": stack, "weft.port.http": "80", ...own };
+  return specOf(name, {
     task: { networks: [{ target: stack, aliases: [alias] }] },
     spec: { annotations: { name, labels } },
   });
+}
+
+/** Changes a service such as `prod_web`, checks that the event agrees with the warnings, and returns these. */
+export async function change(name: string, to: Labels | "rollback" | "remove"): Promise<string> {
+  const spec = specWith(name, typeof to === "object" ? to : {});
   const before = stored(name);
   const inEvents: string[] = [];
   using _events = objects.changes.listen((batch) => {
@@ -76,7 +77,7 @@ export async function change(name: string, to: Labels | "rollback" | "remove"): 
   if (before === undefined) await services.createService(spec);
   else if (to === "remove") await services.removeService(name);
   else await services.updateService(name, versionOf(before), spec, { rollback, registryAuthFrom: "spec" });
-  const { openings } = routeImpact(routingObjectsIn(objects), [{ before, after: stored(name) }]);
+  const { openings } = routeImpact(routingIn(objects), [{ before, after: stored(name) }]);
   assert.equal(inEvents.join(), [...new Set(openings.map(({ route }) => route))].join());
   assert.deepEqual(openings, uncachedOpenings(before, stored(name)));
   return openings.map(describeRouteOpening).join("\n");
@@ -84,17 +85,17 @@ export async function change(name: string, to: Labels | "rollback" | "remove"): 
 
 /** Nothing is known of copies, so all their labels are read and all their routes are compared. */
 function uncachedOpenings(before: Service | undefined, after: Service | undefined) {
-  const stateAt = (side: "before" | "after") => {
-    const all = servicesAt(side, { services: objects.list("service"), edits: [{ before, after }] });
-    return routingState(
-      routingObjectsIn(objects),
-      all.map((one) => clone(ServiceSchema, one)),
+  const accessAt = (side: "before" | "after") => {
+    const versions = new Map([
+      ...objects.list("service").map((one) => [one.id, one] as const),
+      ...versionsAt(side, [{ before, after }]),
+    ]);
+    return readAllAccess(
+      [...versions.values()].filter((one) => one !== undefined),
+      routingIn(objects).networkOf,
     );
   };
-  return findOpenings({
-    before: readAllAccess(stateAt("before")),
-    after: readAllAccess(stateAt("after")),
-  });
+  return findOpenings({ before: accessAt("before"), after: accessAt("after") });
 }
 
 export const requests = ["a.example", "b.example"].flatMap((host) =>
@@ -103,10 +104,9 @@ export const requests = ["a.example", "b.example"].flatMap((host) =>
 
 /** Looks up each request in the table that a proxy would get, as HAProxy does. */
 export function visit() {
-  const swarm = { ...routingObjectsIn(objects), formerRoutes: () => formerRoutesIn(objects) };
   const task = create(TaskSchema, { spec: proxyService(proxies).task ?? assert.fail() });
   const received = new ReceivedRoutes(silentLog);
-  for (const { kind, id, data } of new RoutePublisher().changes(swarm, [task], [])) received.receive(kind, id, data);
+  for (const { kind, id, data } of new RoutePublisher().changes(objects, [task], [])) received.receive(kind, id, data);
   const table = routeTable(received.services(), ({ cluster }) => cluster === undefined);
   const nameOf = (id = "") => objects.get("service", id)?.spec?.annotations?.name ?? "";
   return requests.map(({ host, path, method }) => {

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { create } from "@bufbuild/protobuf";
 import { messageOf } from "../../../lib/base/errors.ts";
 import { deployLockName } from "../../../lib/release-records/mod.ts";
+import { ConfigSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { viewOf } from "../../../swarm/shared/mod.ts";
 import type { ApiModules } from "../modules.ts";
 import { parseServiceSpec } from "../parse/service.ts";
 import { checkVolumesExist } from "./missing-data.ts";
@@ -27,8 +30,9 @@ async function refusalOf(before: Spec | undefined, after: Spec, { isNodeDown = f
     isNodeDown ? { kind: "down" } : { kind: "answered", answer: { names: [] } },
     { kind: "answered", answer: { names: ["rows", "rows-1"] } },
   ];
-  const configs = isLocked ? [{ spec: { annotations: { name: deployLockName("shop") } } }] : [];
-  const swarm = { control: () => ({ configs: async () => configs }), askNodes: async () => replies };
+  const lock = create(ConfigSchema, { id: "lock", spec: { annotations: { name: deployLockName("shop") } } });
+  const view = viewOf(isLocked ? [{ kind: "config", object: lock }] : []);
+  const swarm = { control: () => ({ view: () => view }), askNodes: async () => replies };
   const checking = checkVolumesExist(
     { before, after },
     { swarm } as unknown as ApiModules,

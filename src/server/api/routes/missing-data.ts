@@ -8,7 +8,7 @@ import { deployLockName } from "../../../lib/release-records/mod.ts";
 import { BackupCalls } from "../../../lib/wire/gen/node_backups_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import type { Mount } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { containerOf, localMountsOf, plannedVolumesOf } from "../../../swarm/shared/mod.ts";
+import { byName, containerOf, localMountsOf, plannedVolumesOf } from "../../../swarm/shared/mod.ts";
 import type { ApiModules } from "../modules.ts";
 
 interface SpecChange {
@@ -32,8 +32,7 @@ export async function checkVolumesExist(change: SpecChange, { swarm }: ApiModule
 
   // `weft deploy` has looked at the files before it has changed anything, and its rollback must not be refused.
   const stack = getOwn(change.after.annotations?.labels, stackLabel);
-  const configs = await swarm.control().configs();
-  if (stack && configs.some(({ spec }) => spec?.annotations?.name === deployLockName(stack))) return;
+  if (stack && swarm.control().view().find(byName.config, deployLockName(stack)).length > 0) return;
 
   const names = expected.flatMap(({ name, replaced }) => [name, ...(replaced === undefined ? [] : [replaced])]);
   const replies = await swarm.askNodes(

@@ -32,24 +32,24 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
   );
   const states = new Set(filters.get("desired-state").map(parseState));
   const onlyCurrent = filters.get("_up-to-date").includes("true");
-  const all = await control.services();
-  const byId = new Map(all.map((service) => [service.id, service]));
   const stored = await tasksOf(services, control);
-  const isOfRemovedService = (task: Task) => task.serviceId !== "" && !byId.has(task.serviceId);
+  const view = control.view();
+  const serviceOf = (task: Task) => view.get("service", task.serviceId);
+  const isOfRemovedService = (task: Task) => task.serviceId !== "" && serviceOf(task) === undefined;
   const needsNodes = onlyCurrent || stored.some(isOfRemovedService);
   const nodesById = new Map(needsNodes ? (await modules.swarm.nodes()).map((node) => [node.id, node]) : []);
   const tasks = stored.filter(
     (task) =>
       (!isOfRemovedService(task) || isAwaited(task, nodesById)) &&
       filters.prefix("id", task.id) &&
-      filters.any("name", (wanted) => nameOf(task, byId).startsWith(wanted)) &&
+      filters.any("name", (wanted) => nameOf(task, serviceOf(task)).startsWith(wanted)) &&
       // compat: the filter also matches the service's labels, because stacks find their tasks by them.
       filters.labels(task.serviceAnnotations?.labels ?? {}) &&
       (services.size === 0 || services.has(task.serviceId)) &&
       (nodes.size === 0 || nodes.has(task.nodeId)) &&
       (states.size === 0 || states.has(task.desiredState)) &&
       isOfRuntime(task, filters) &&
-      (!onlyCurrent || isUpToDate(task, byId.get(task.serviceId), { nodes: nodesById, features })),
+      (!onlyCurrent || isUpToDate(task, serviceOf(task), { nodes: nodesById, features })),
   );
   const localIds = modules.networks.localIdsOfPredefined();
   return json(new ShapedList(tasks, (task) => taskJson(taskWithLocalIds(task, localIds))));
@@ -88,10 +88,10 @@ function isOfRuntime(task: Task, filters: Filters): boolean {
   return filters.exact("runtime", isAttachment ? "attachment" : "container");
 }
 
-function nameOf(task: Task, services: ReadonlyMap<string, Service>): string {
+function nameOf(task: Task, owner: Service | undefined): string {
   const { annotations, serviceAnnotations } = task;
   if ((annotations?.name ?? "") !== "") return annotations?.name ?? "";
-  const service = services.get(task.serviceId)?.spec?.annotations?.name ?? serviceAnnotations?.name ?? "";
+  const service = owner?.spec?.annotations?.name ?? serviceAnnotations?.name ?? "";
   return `${service}.${task.slot === 0n ? task.nodeId : task.slot}.${task.id}`;
 }
 

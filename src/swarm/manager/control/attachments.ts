@@ -13,6 +13,7 @@ import type { Features } from "../../shared/feature.ts";
 import { runsWeft } from "../../shared/node-release.ts";
 import { addressClaim } from "../../shared/state/claims.ts";
 import { isEncrypted, isWindows } from "../../shared/state/encryption.ts";
+import { byName } from "../../shared/state/indexes.ts";
 import { isManagedLan, isOverlay } from "../../shared/state/network-facts.ts";
 import { canJoin, describeUnjoinable, hasAddressOn } from "../../shared/state/network-nodes.ts";
 import type { Draft, ObjectStore, View } from "../../shared/state/objects.ts";
@@ -124,8 +125,7 @@ function noWindows({ spec }: Network): string {
 
 /** Finds a network by its id, or else by its name. */
 export function findNetwork(view: View, target: string): Network {
-  const found =
-    view.get("network", target) ?? view.list("network").find(({ spec }) => spec?.annotations?.name === target);
+  const found = view.get("network", target) ?? view.find(byName.network, target)[0];
   if (found === undefined) throw new ConnectError(`network ${target} not found`, Code.NotFound);
   return found;
 }

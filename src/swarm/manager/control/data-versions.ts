@@ -5,10 +5,10 @@ import {
   type Secret,
   SecretSchema,
   type Service,
-  type Task,
 } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import type { ServiceSpec, TaskSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
+import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { indexOf } from "../../shared/state/indexes.ts";
 import type { ClaimsView, Draft, View } from "../../shared/state/objects.ts";
 import { specsOf, withEarlierSpecs } from "../../shared/state/service-versions.ts";
 import { isLive } from "../../shared/state/tasks.ts";
@@ -16,7 +16,7 @@ import type { VersionReport } from "../../shared/swarm.ts";
 import { annotated, checkName, checkSize } from "./data-writes.ts";
 import { isNameTaken, nameOf } from "./lookups.ts";
 import { isJob, withSpec } from "./service-writes.ts";
-import { type DataKind, referencesOf } from "./validation/references.ts";
+import { type DataKind, referencesOf, servicesByReference } from "./validation/references.ts";
 
 /**
  * `true` on a secret or config: an update with other data creates a new version. `docker stack deploy` sends such
@@ -68,7 +68,8 @@ export function putVersion(draft: Draft, change: NewVersion): VersionReport {
   const added = { id: newId, spec: { annotations: newer, data, ...(templating && { templating }) } };
   draft.put(kind, kind === "secret" ? create(SecretSchema, added) : create(ConfigSchema, added));
   const versions = new Set(versionsOf(draft, kind, name).map((one) => one.id));
-  const services = draft.list("service").flatMap((service) => {
+  const users = new Set([id, ...versions].flatMap((one) => draft.find(servicesByReference, one)));
+  const services = [...users].flatMap((service) => {
     // References to the old object get its new name, so that a rollback finds it.
     const renamed = (spec: ServiceSpec) =>
       withReference(spec, kind, (one) => (one === id ? { id, name: oldName } : undefined)) ?? spec;
@@ -102,23 +103,30 @@ function freeName(
   }
 }
 
+function versionOf({ spec }: Secret | Config): readonly string[] {
+  const name = spec?.annotations?.labels[versionOfLabel];
+  return name === undefined ? [] : [name];
+}
+
+const byVersionOf = { secret: indexOf("secret", versionOf), config: indexOf("config", versionOf) };
+
+const liveTasksByReference = indexOf("task", (task) => {
+  const runtime = task.spec?.runtime;
+  if (!isLive(task) || runtime?.case !== "container") return [];
+  return [...referencesOf(runtime.value, "secret"), ...referencesOf(runtime.value, "config")].map(({ id }) => id);
+});
+
 /** The older versions. */
 function versionsOf(view: View, kind: DataKind, name: string): readonly (Secret | Config)[] {
-  return view.list(kind).filter(({ spec }) => spec?.annotations?.labels[versionOfLabel] === name);
+  return kind === "secret" ? view.find(byVersionOf.secret, name) : view.find(byVersionOf.config, name);
 }
 
 /** Older versions that no spec of a service names and no task uses. */
 export function removeUnused(draft: Draft, kind: DataKind, name: string): void {
-  const older = versionsOf(draft, kind, name);
-  if (older.length === 0) return;
-  const used = new Set<string>();
-  const note = (spec: TaskSpec | undefined) => {
-    if (spec?.runtime.case !== "container") return;
-    for (const { id } of referencesOf(spec.runtime.value, kind)) used.add(id);
-  };
-  for (const spec of draft.list("service").flatMap(specsOf)) note(spec.task);
-  for (const task of draft.list("task") as readonly Task[]) if (isLive(task)) note(task.spec);
-  for (const { id } of older) if (!used.has(id)) draft.delete(kind, id);
+  for (const { id } of versionsOf(draft, kind, name)) {
+    const isUsed = draft.find(servicesByReference, id, 1).length + draft.find(liveTasksByReference, id, 1).length > 0;
+    if (!isUsed) draft.delete(kind, id);
+  }
 }
 
 /** The spec with new references; undefined if there were none. */

@@ -17,7 +17,7 @@ import { checkVersion, type Draft } from "../../shared/state/objects.ts";
 import { isOnTrial, lastWorkedOf, withoutWorked } from "../../shared/state/service-versions.ts";
 import { isUpdatePaused } from "../../shared/state/update-state.ts";
 import { isNameTaken } from "./lookups.ts";
-import { type DataKind, referencesOfService } from "./validation/references.ts";
+import { type DataKind, referencesOfService, servicesByReference } from "./validation/references.ts";
 import { invalid } from "./validation/refusals.ts";
 
 /** The size of a secret or config must be below these limits. */
@@ -68,7 +68,7 @@ export function removeData(draft: Draft, kind: DataKind, id: string): void {
   // After a failed update, tasks are made from the last version that has worked.
   const fallsBackToIt = (service: Service) =>
     isUpdatePaused(service.updateStatus?.state) && namesIt(lastWorkedOf(service)?.spec);
-  const services = draft.list("service");
+  const services = draft.find(servicesByReference, id);
   const users = services
     .filter((service) => namesIt(service.spec) || fallsBackToIt(service))
     .map(({ spec }) => spec?.annotations?.name ?? "")

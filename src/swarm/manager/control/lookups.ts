@@ -2,12 +2,10 @@
 
 import { EngineError } from "../../../lib/base/errors.ts";
 import { nameClaim, type UniquelyNamedKind } from "../../shared/state/claims.ts";
+import { byName, type NamedKind } from "../../shared/state/indexes.ts";
 import type { Kind, Objects } from "../../shared/state/object-records.ts";
 import type { ClaimsView, View } from "../../shared/state/objects.ts";
 import { taskName } from "../../shared/state/tasks.ts";
-
-/** Finds objects by id, name or the beginning of an id. */
-type NamedKind = Exclude<Kind, "cluster" | "node" | "volume" | "move">;
 
 /**
  * Finds an object by its id, then by name, then by a unique beginning of its id.
@@ -17,9 +15,11 @@ type NamedKind = Exclude<Kind, "cluster" | "node" | "volume" | "move">;
 export function findObject<K extends NamedKind>(view: View, kind: K, term: string): Objects[K] {
   const exact = view.get(kind, term);
   if (exact !== undefined) return exact;
-  const all = view.list(kind);
-  const named = all.filter((object) => nameOf(object) === term);
-  return onlyMatch(named.length > 0 ? named : all.filter(({ id }) => term !== "" && id.startsWith(term)), kind, term);
+  const named = view.find(byName[kind], term);
+  if (named.length > 0) return onlyMatch(named, kind, term);
+
+  const begun = view.list(kind).filter(({ id }) => term !== "" && id.startsWith(term));
+  return onlyMatch(begun, kind, term);
 }
 
 /** @throws {EngineError} `not-found`, or `invalid` if several objects have matched the term. */

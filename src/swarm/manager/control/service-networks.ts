@@ -4,7 +4,9 @@ import { predefinedNames } from "../../../core/network/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import type { NetworkAttachmentConfig } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import type { View } from "../../shared/state/objects.ts";
+import { ingressClaim } from "../../shared/state/claims.ts";
+import { byName } from "../../shared/state/indexes.ts";
+import type { ClaimsView, View } from "../../shared/state/objects.ts";
 import { needsIngress } from "../../shared/state/ports.ts";
 import { isIngress, isPredefined } from "../../shared/state/tasks.ts";
 import { findObject, nameOf } from "./lookups.ts";
@@ -19,11 +21,10 @@ export type LocalNetwork = (term: string) => string | undefined;
  * @throws {EngineError | ConnectError} for unknown networks, local ones and ingress.
  */
 export function resolveNetworks(view: View, spec: ServiceSpec, local: LocalNetwork): ServiceSpec {
-  const idOf = idsByName(view);
   const resolve = (configs: readonly NetworkAttachmentConfig[]) => {
     const byTarget = new Map<string, NetworkAttachmentConfig>();
     for (const config of configs) {
-      const target = networkIdOf(view, idOf(config.target), local);
+      const target = networkIdOf(view, idByName(view, config.target), local);
       const { aliases = [] } = byTarget.get(target) ?? {};
       byTarget.set(target, { ...config, target, aliases: [...new Set([...aliases, ...config.aliases])] });
     }
@@ -44,19 +45,14 @@ function networkIdOf(view: View, term: string, local: LocalNetwork): string {
 }
 
 export function areSwarmNetworks(view: View, terms: readonly string[]): boolean {
-  const idOf = idsByName(view);
-  return terms.every((term) => view.get("network", idOf(term)) !== undefined);
+  return terms.every((term) => view.get("network", idByName(view, term)) !== undefined);
 }
 
-/** Gives a function that replaces a network's name by its id, and leaves other terms. It lists the networks once at most. */
-function idsByName(view: View): (term: string) => string {
-  let byName: ReadonlyMap<string, readonly { readonly id: string }[]> | undefined;
-  return (term) => {
-    if (view.get("network", term) !== undefined) return term;
-    byName ??= Map.groupBy(view.list("network"), nameOf);
-    const [only, other] = byName.get(term) ?? [];
-    return only !== undefined && other === undefined ? only.id : term;
-  };
+/** Replaces a network's name by its id, and leaves other terms. */
+function idByName(view: View, term: string): string {
+  if (view.get("network", term) !== undefined) return term;
+  const [only, other] = view.find(byName.network, term);
+  return only !== undefined && other === undefined ? only.id : term;
 }
 
 function findNetwork(view: View, term: string, local: LocalNetwork) {
@@ -68,7 +64,7 @@ function findNetwork(view: View, term: string, local: LocalNetwork) {
     return found;
   } catch (error) {
     // `network ls` shows the host's own network, whose id differs from the swarm's.
-    const predefined = view.list("network").find((network) => isPredefined(network) && nameOf(network) === own);
+    const predefined = own === undefined ? undefined : view.find(byName.network, own).find(isPredefined);
     if (predefined !== undefined) return predefined;
     if (own !== undefined && predefinedNames.has(own)) {
       const reason = `network ${own} not found`;
@@ -88,7 +84,7 @@ function findNetwork(view: View, term: string, local: LocalNetwork) {
  * Checks that the swarm has the ingress network if the service's ports need it. @throws {ConnectError} if an
  * administrator has removed it.
  */
-export function checkIngressIsThere(view: View, spec: ServiceSpec): void {
-  if (!needsIngress(spec.endpoint) || view.list("network").some(isIngress)) return;
+export function checkIngressIsThere(view: ClaimsView, spec: ServiceSpec): void {
+  if (!needsIngress(spec.endpoint) || view.isClaimed(ingressClaim)) return;
   throw preconditionFailed("service needs ingress network, but no ingress network is present");
 }

@@ -5,7 +5,7 @@ import type { Features } from "../../shared/feature.ts";
 import type { SubnetRemoval } from "../../shared/network-update.ts";
 import type { Resource, ResourceKind } from "../../shared/resources/kind.ts";
 import { resourcesOf } from "../../shared/resources/stored.ts";
-import type { ObjectStore } from "../../shared/state/objects.ts";
+import type { ObjectStore, View } from "../../shared/state/objects.ts";
 import { subnetRemovalsOf } from "../../shared/state/subnet-holders.ts";
 import type { RegistryLogin, ServicePlan, ServiceRecords } from "../../shared/swarm.ts";
 import { type BackupOverview, backupOverviewOf } from "../../shared/volumes/backups.ts";
@@ -38,6 +38,10 @@ export class CopiedRecords implements ServiceRecords {
   constructor(objects: ObjectStore, features: Features) {
     this.#objects = objects;
     this.#features = features;
+  }
+
+  view(): View {
+    return this.#objects;
   }
 
   async services(): Promise<readonly Service[]> {

@@ -13,6 +13,7 @@ import { checkAtMostOneLabel } from "../../shared/at-most-one.ts";
 import type { Features, ServiceRequest } from "../../shared/feature.ts";
 import { checkHostAccessLabels } from "../../shared/host-access.ts";
 import { checkPublishOnLabel } from "../../shared/limited-ports.ts";
+import { byName } from "../../shared/state/indexes.ts";
 import { checkNamedPorts } from "../../shared/state/named-ports.ts";
 import { checkVersion, type Draft } from "../../shared/state/objects.ts";
 import { isOneOff } from "../../shared/state/one-off.ts";
@@ -32,7 +33,7 @@ import { passOnVirtualIps } from "../allocator/former-virtual-ips.ts";
 import { planRollback } from "../orchestrator/plan-rollback.ts";
 import { checkScheduleLabels, isForcedUpdate } from "../orchestrator/schedule-labels.ts";
 import { changedJobStatus } from "../orchestrator/schedules.ts";
-import { awaitedBy, cycleOf } from "../orchestrator/start-order.ts";
+import { cycleOf } from "../orchestrator/start-order.ts";
 import { withOutgoingVersion } from "../orchestrator/working-version.ts";
 import { withFixedAddresses } from "./fixed-addresses.ts";
 import { isNameTaken } from "./lookups.ts";
@@ -40,7 +41,7 @@ import { checkServiceBandwidth } from "./service-bandwidth.ts";
 import { checkIngressIsThere, type LocalNetwork, resolveNetworks } from "./service-networks.ts";
 import { checkServicePolicy } from "./service-policy.ts";
 import { checkPortsAreFree } from "./validation/endpoint-spec.ts";
-import { checkReferencesExist, referencesOfService } from "./validation/references.ts";
+import { checkReferencesExist, referencesOfService, servicesByReference } from "./validation/references.ts";
 import { refusingAsInvalid } from "./validation/refusals.ts";
 import { checkServiceSpec } from "./validation/service-spec.ts";
 
@@ -157,7 +158,7 @@ function complete(
 
 /** @throws {ConnectError} if services would wait for each other. */
 function checkStartOrder(draft: Draft, spec: ServiceSpec): void {
-  const cycle = awaitedBy(spec).length === 0 ? undefined : cycleOf(spec, draft.list("service"));
+  const cycle = cycleOf(spec, (name) => draft.find(byName.service, name)[0]?.spec);
   if (cycle === undefined) return;
   const text = `label weft.start-after: circular dependency: ${cycle.join(" -> ")}`;
   throw new ConnectError(text, Code.InvalidArgument);
@@ -221,11 +222,13 @@ export function removeService(draft: Draft, id: string, features: Features): voi
 }
 
 function removeOneOffFiles(draft: Draft, service: Service): void {
-  const others = draft.list("service").filter(({ id }) => id !== service.id);
   for (const kind of ["secret", "config"] as const) {
-    const used = new Set(others.flatMap(({ spec }) => referencesOfService(spec, kind)).map(({ id }) => id));
+    const isUsed = (fileId: string) =>
+      draft
+        .find(servicesByReference, fileId)
+        .some(({ id, spec }) => id !== service.id && referencesOfService(spec, kind).some((one) => one.id === fileId));
     for (const { id } of referencesOfService(service.spec, kind))
-      if (isOneOff(draft.get(kind, id)?.spec?.annotations) && !used.has(id)) draft.delete(kind, id);
+      if (isOneOff(draft.get(kind, id)?.spec?.annotations) && !isUsed(id)) draft.delete(kind, id);
   }
 }
 

@@ -37,6 +37,7 @@ export const versionOf = (object: {
   readonly meta?: { readonly version?: { readonly index: bigint } | undefined } | undefined;
 }) => object.meta?.version?.index ?? 0n;
 
+export const seal = aesSeal(new Uint8Array(32).fill(3));
 export let store: MemoryStore;
 export let objects: ObjectStore;
 export let services: Services;
@@ -57,7 +58,7 @@ export const invalid = (text: string) => ["invalid", `rpc error: code = InvalidA
 /** Replaces the store and the services above by new ones, with the networks `ingress`, `fabric` and `host`. */
 export async function openServices(features: Features = []): Promise<void> {
   store = new MemoryStore();
-  objects = await ObjectStore.load({ store, seal: aesSeal(new Uint8Array(32).fill(3)), clock: systemClock });
+  objects = await ObjectStore.load({ store, seal, clock: systemClock });
   const local = (name: string) => ({ id: `local-${name}`, scope: "local", spec: { name } }) as Network;
   records = new CopiedRecords(objects, features);
   services = new Services({

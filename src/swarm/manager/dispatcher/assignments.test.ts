@@ -208,6 +208,8 @@ describe("AssignmentStreams", () => {
         return objects.get(kind, id);
       }) as typeof objects.get,
       list: objects.list.bind(objects),
+      find: objects.find.bind(objects),
+      follow: objects.follow.bind(objects),
       tasksOf: objects.tasksOf.bind(objects),
       holdersOf: objects.holdersOf.bind(objects),
       isClaimed: objects.isClaimed.bind(objects),

@@ -6,9 +6,11 @@
 //   is starting, or its node is back and it is being placed there   waits, for a minute at most
 //   has crashed, has no node, is scaled to 0 or does not exist      starts
 //   needs this service too                                          starts
+
 import { readLabel } from "../../../lib/base/labels/read.ts";
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { byName } from "../../shared/state/indexes.ts";
 import type { View } from "../../shared/state/objects.ts";
 import { hasEndedWithHost, isOwnFailure, stateOf } from "../../shared/state/tasks.ts";
 import type { ServiceView } from "./model.ts";
@@ -41,18 +43,18 @@ export function waitAfterBoot(view: ServiceView, slot: Slot, task: Task): Wait |
 }
 
 /** The names of the needed services that are worth waiting for. */
-export function startingNeeds(view: Pick<View, "get" | "list" | "tasksOf">, service: Service): readonly string[] {
+export function startingNeeds(view: Pick<View, "get" | "find" | "tasksOf">, service: Service): readonly string[] {
   const nameOf = ({ spec }: Service) => spec?.annotations?.name ?? "";
-  const needed = neededBy(service);
+  const needed = [...new Set(neededBy(service))].flatMap((name) => view.find(byName.service, name));
   const nodes = { node: (id: string) => view.get("node", id) };
 
   const isAwaited = (other: Service) => {
-    if (!needed.includes(nameOf(other)) || neededBy(other).includes(nameOf(service))) return false;
+    if (neededBy(other).includes(nameOf(service))) return false;
     const slots = slotsOf({ tasks: view.tasksOf("service", other.id) });
     const runs = slots.some(({ live }) => live.some(isRunning));
     return !runs && slots.some((slot) => isStarting(nodes, slot));
   };
-  return view.list("service").filter(isAwaited).map(nameOf);
+  return needed.filter(isAwaited).map(nameOf);
 }
 
 function neededBy({ spec }: Service): readonly string[] {

@@ -1,8 +1,10 @@
 // Whether a service's tasks may fail for lack of another service of its stack. Pure.
+
 import { maxLoadingMs } from "../../../lib/problems/mod.ts";
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { listeningPortsOf } from "../../shared/awaited-ports.ts";
 import { stackOf } from "../../shared/service-labels.ts";
+import { servicesByStack } from "../../shared/state/indexes.ts";
 import type { Draft } from "../../shared/state/objects.ts";
 import { hasEndedItself } from "./restarts.ts";
 import { createdMs, hasEnded, isJob, isRunning, type Slot, slotsOf, stateSinceMs } from "./slots.ts";
@@ -10,13 +12,13 @@ import { createdMs, hasEnded, isJob, isRunning, type Slot, slotsOf, stateSinceMs
 /** A program that does not say when it is ready may be loading for so long after its task has begun to run. */
 const warmUpMs = 15_000;
 
-export function isStackStarting(view: Pick<Draft, "list" | "tasksOf" | "nowMs">, service: Service): boolean {
+export function isStackStarting(view: Pick<Draft, "find" | "tasksOf" | "nowMs">, service: Service): boolean {
   const stack = stackOf(service);
   if (stack === undefined) return false;
 
   return view
-    .list("service")
-    .filter((other) => other.id !== service.id && stackOf(other) === stack)
+    .find(servicesByStack, stack)
+    .filter((other) => other.id !== service.id)
     .some((other) =>
       slotsOf({ tasks: view.tasksOf("service", other.id) }).some((slot) => isStarting(view, other, slot)),
     );

@@ -119,10 +119,11 @@ test("services that would wait for each other are found, by the stack's names to
   const services = [spec("a", "b"), spec("b", "c,gone"), spec("s_x", "y", "s")].map((one) =>
     create(ServiceSchema, { spec: one }),
   );
-  assert.deepEqual(cycleOf(spec("c", "a"), services), ["c", "a", "b", "c"]);
-  assert.deepEqual(cycleOf(spec("d", "d"), services), ["d", "d"]);
-  assert.deepEqual(cycleOf(spec("s_y", "x", "s"), services), ["s_y", "s_x", "s_y"]);
-  assert.equal(cycleOf(spec("d", "a,b,c"), services), undefined);
+  const specOf = (name: string) => services.find((one) => one.spec?.annotations?.name === name)?.spec;
+  assert.deepEqual(cycleOf(spec("c", "a"), specOf), ["c", "a", "b", "c"]);
+  assert.deepEqual(cycleOf(spec("d", "d"), specOf), ["d", "d"]);
+  assert.deepEqual(cycleOf(spec("s_y", "x", "s"), specOf), ["s_y", "s_x", "s_y"]);
+  assert.equal(cycleOf(spec("d", "a,b,c"), specOf), undefined);
   assert.deepEqual(
     awaitedBy(spec("d", " a,, a ")).map(({ term }) => term),
     ["a"],

@@ -4,6 +4,7 @@ import { taskErrorPrefixes, taskErrorReason } from "../../../lib/problems/mod.ts
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { byName } from "../../shared/state/indexes.ts";
 import type { View } from "../../shared/state/objects.ts";
 import { stateOf } from "../../shared/state/tasks.ts";
 import type { ServiceView } from "./model.ts";
@@ -34,13 +35,12 @@ interface Missing extends AwaitedService {
 }
 
 /** The services that this one still has to wait for. */
-export function stillAwaited(view: Pick<View, "list" | "tasksOf">, service: Service): readonly Missing[] {
+export function stillAwaited(view: Pick<View, "find" | "tasksOf">, service: Service): readonly Missing[] {
   const awaited = awaitedBy(service.spec);
   // A rollback returns to a version that already ran, so it does not wait.
   if (awaited.length === 0 || service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED) return [];
-  const byName = new Map(view.list("service").map((other) => [other.spec?.annotations?.name ?? "", other]));
   return awaited.flatMap((one): readonly Missing[] => {
-    const other = one.names.map((name) => byName.get(name)).find((found) => found !== undefined);
+    const [other] = one.names.flatMap((name) => view.find(byName.service, name));
     if (other === undefined) return [{ ...one, isThere: false }];
     const runs = view.tasksOf("service", other.id).some((task) => hasCome(other, task));
     return runs ? [] : [{ ...one, isThere: true }];
@@ -96,19 +96,20 @@ export function hasRun(memory: ServiceView["memory"], task: Task): boolean {
 }
 
 /** Finds a circle of services that would wait for each other forever. Pure. */
-export function cycleOf(spec: ServiceSpec, services: readonly Service[]): readonly string[] | undefined {
-  if (awaitedBy(spec).length === 0) return undefined;
+export function cycleOf(
+  spec: ServiceSpec,
+  storedSpecOf: (name: string) => ServiceSpec | undefined,
+): readonly string[] | undefined {
   const own = spec.annotations?.name ?? "";
-  const specs = new Map(services.map((service) => [service.spec?.annotations?.name ?? "", service.spec]));
-  specs.set(own, spec);
+  const specOf = (name: string) => (name === own ? spec : storedSpecOf(name));
   const seen = new Set<string>();
   const search = (at: ServiceSpec | undefined, path: readonly string[]): readonly string[] | undefined => {
     for (const { names } of awaitedBy(at)) {
-      const name = names.find((one) => specs.has(one));
+      const name = names.find((one) => specOf(one) !== undefined);
       if (name === own) return [...path, own];
       if (name === undefined || seen.has(name)) continue;
       seen.add(name);
-      const found = search(specs.get(name), [...path, name]);
+      const found = search(specOf(name), [...path, name]);
       if (found !== undefined) return found;
     }
     return undefined;

@@ -136,6 +136,8 @@ export class Swarm implements Disposable {
         return draft.get(kind, id);
       },
       list: (kind) => counted(draft.list(kind)),
+      find: (index, key, limit) => counted(draft.find(index, key, limit)),
+      follow: (following) => draft.follow(following),
       tasksOf: (owner, id) => counted(draft.tasksOf(owner, id)),
       holdersOf: (claim) => counted(draft.holdersOf(claim)),
       isClaimed: (claim) => {

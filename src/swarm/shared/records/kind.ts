@@ -1,4 +1,6 @@
 // Weft's own records that are stored as secrets or configs, so that every release encrypts, copies and saves them.
+import { type View } from "../state/draft.ts";
+import { type Index, indexOf } from "../state/indexes.ts";
 import { create } from "@bufbuild/protobuf";
 import { Secret as SecretValue } from "../../../lib/base/secret.ts";
 import type { Config, Secret } from "../../../lib/wire/gen/swarm_objects_pb.ts";
@@ -45,17 +47,22 @@ export function recordObjectOf(type: RecordObject["type"], stored: Secret | Conf
 }
 
 export async function listRecords<T>(control: ServiceControl, kind: RecordKind<T>): Promise<(RecordObject & T)[]> {
-  return recordsAmong(await listRecordObjects(control, kind.type), kind);
+  return recordsAmong(await (kind.type === "secret" ? control.secrets() : control.configs()), kind);
 }
 
-/** All secrets or all configs, whether they are records or not. */
-export async function listRecordObjects(control: ServiceControl, type: RecordObject["type"]): Promise<RecordObject[]> {
-  const all = await (type === "secret" ? control.secrets() : control.configs());
-  return all.map((stored) => recordObjectOf(type, stored));
+const indexes = new WeakMap<RecordKind<unknown>, Index<RecordObject["type"]>>();
+
+/** Like `listRecords`, without reading the other secrets or configs. Secrets have their data. */
+export function recordsIn<T>(view: Pick<View, "find">, kind: RecordKind<T>): (RecordObject & T)[] {
+  const index = indexes.getOrInsertComputed(kind, () =>
+    indexOf(kind.type, (stored) => recordsAmong([stored], kind).map(() => "")),
+  );
+  return recordsAmong(view.find(index, ""), kind);
 }
 
-export function recordsAmong<T>(objects: readonly RecordObject[], kind: RecordKind<T>): (RecordObject & T)[] {
-  return objects.flatMap((object) => {
+function recordsAmong<T>(all: readonly (Secret | Config)[], kind: RecordKind<T>): (RecordObject & T)[] {
+  return all.flatMap((stored) => {
+    const object = recordObjectOf(kind.type, stored);
     const value = kind.parse(object);
     return value === undefined ? [] : [{ ...object, ...value }];
   });

@@ -1,5 +1,6 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import type { Log } from "../../../lib/base/log.ts";
+import { resourcesByKind } from "../state/indexes.ts";
 import type { ObjectChange, ObjectStore, View } from "../state/objects.ts";
 import { ReconcileLoop } from "../state/reconcile-loop.ts";
 import { type EncodedResource, encodedResourceOf, resourceId } from "./kind.ts";
@@ -39,17 +40,18 @@ export function deriveResources(options: DeriveOptions, derivation: Derivation):
 
 async function reconcile(objects: ObjectStore, derivation: Derivation): Promise<void> {
   const wanted = derivation.derive(objects);
-  const stale = new Map(objects.list("resource").map((one) => [one.id, encodedResourceOf(one)]));
+  const stored = derivation.kinds.flatMap((kind) => objects.find(resourcesByKind, kind));
+  const stale = new Map(stored.map((one) => [one.id, encodedResourceOf(one)]));
   const changed = wanted.filter(({ kind, name, json }) => stale.get(resourceId(kind, name))?.json !== json);
   for (const { kind, name } of wanted) stale.delete(resourceId(kind, name));
-  const removed = [...stale].filter(([, { kind }]) => derivation.kinds.includes(kind));
+  const removed = [...stale.keys()];
 
   while (changed.length + removed.length > 0) {
     await objects.write((draft) => {
       while (changed.length + removed.length > 0 && !draft.isFull) {
         const resource = changed.pop();
         if (resource !== undefined) writeResource(draft, resource);
-        else draft.delete("resource", removed.pop()?.[0] ?? "");
+        else draft.delete("resource", removed.pop() ?? "");
       }
     });
   }

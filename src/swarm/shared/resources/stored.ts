@@ -1,10 +1,11 @@
 import { parseJson } from "../../../lib/base/json.ts";
+import { resourcesByKind } from "../state/indexes.ts";
 import type { View } from "../state/objects.ts";
 import { decodeResources, encodedResourceOf, type Resource, type ResourceKind, resourceId } from "./kind.ts";
 
 /** The resources of one kind in a manager's records. */
 export function resourcesOf<T>(view: View, kind: ResourceKind<T>): readonly Resource<T>[] {
-  const ofKind = view.list("resource").filter(({ spec }) => spec?.kind === kind.name);
+  const ofKind = view.find(resourcesByKind, kind.name);
   return decodeResources(kind, ofKind.map(encodedResourceOf));
 }
 

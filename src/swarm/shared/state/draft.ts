@@ -5,16 +5,23 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { type Meta, MetaSchema, type Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { VersionSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { AddressQuarantine } from "./address-quarantine.ts";
+import { ClaimIndex } from "./claim-index.ts";
 import { type Claim, releasedBy } from "./claims.ts";
-import { ClaimIndex, ownersOf, TaskIndex } from "./indexes.ts";
+import type { Follower, Following } from "./followers.ts";
+import { type Index, tasksBy } from "./indexes.ts";
 import { encodeObject, type Holder, type Kind, type Objects, type TaskOwner } from "./object-records.ts";
 import { specIndexOf } from "./object-versions.ts";
 import { checkRecordSize, checkWriteSize, fullWrite, keyBytes } from "./record-sizes.ts";
+import { Tables } from "./tables.ts";
 
 /** The last committed state, for readers. */
 export interface View {
   get<K extends Kind>(kind: K, id: string): Objects[K] | undefined;
   list<K extends Kind>(kind: K): readonly Objects[K][];
+  /** The objects that have the key in this index, up to `limit`. The cost only depends on how many there are. */
+  find<K extends Kind>(index: Index<K>, key: string, limit?: number): readonly Objects[K][];
+  /** The store's one follower of this sort. It has this view's objects until the next write or `await`. */
+  follow<K extends Kind, F extends Follower<Objects[K]>>(following: Following<K, F>): F;
   /** The tasks of an owner. The cost only depends on how many there are. */
   tasksOf(owner: TaskOwner, id: string): readonly Task[];
 }
@@ -62,8 +69,6 @@ export type ObjectChange = {
   };
 }[Kind];
 
-type Table = Map<string, Objects[Kind]>;
-export type Tables = Readonly<Record<Kind, Table>>;
 export interface Edit {
   readonly kind: Kind;
   readonly id: string;
@@ -81,12 +86,19 @@ export interface EncodedEdit extends Edit {
 /** The uncommitted changes, and their entries for the indexes. An edit hides its object's entries in the layers below. */
 export class Overlay {
   readonly edits = new Map<string, EncodedEdit>();
-  readonly tasks = new TaskIndex();
+  /** The objects that the edits leave. */
+  readonly tables = new Tables();
   readonly claims = new ClaimIndex();
   /** About how many bytes the store gets. */
   bytes = 0;
   /** The same edits. Reading them here builds no key. */
   readonly #byKind = new Map<Kind, Map<string, EncodedEdit>>();
+  readonly #editedIds = new Map<Kind, string[]>();
+
+  /** The id of each edit so far, also of those that later ones have replaced. */
+  editedIds(kind: Kind): readonly string[] {
+    return this.#editedIds.getOrInsert(kind, []);
+  }
 
   editOf(kind: Kind, id: string): EncodedEdit | undefined {
     return this.#byKind.get(kind)?.get(id);
@@ -111,14 +123,14 @@ export class Overlay {
     this.bytes = this.bytesWith(edit);
     this.edits.set(key, edit);
     this.#byKind.getOrInsertComputed(edit.kind, () => new Map()).set(edit.id, edit);
-    if (edit.kind === "task") this.tasks.put(undefined, edit.after as Task | undefined);
+    this.#editedIds.getOrInsert(edit.kind, []).push(edit.id);
+    this.tables.set(edit.kind, edit.id, edit.after);
     this.claims.put(edit.kind, replaced, edit.after);
   }
 }
 
 interface Committed {
   readonly tables: Tables;
-  readonly tasks: TaskIndex;
   readonly claims: ClaimIndex;
   readonly quarantine: AddressQuarantine;
 }
@@ -153,9 +165,11 @@ export class DraftView implements Draft {
   }
 
   list<K extends Kind>(kind: K): readonly Objects[K][] {
-    const committed = this.#committed.tables[kind];
+    const committed = this.#committed.tables.of(kind);
     const edits = [...this.#earlier.editsOf(kind), ...this.own.editsOf(kind)];
-    const table = edits.length === 0 ? committed : new Map(committed);
+    if (edits.length === 0) return committed.values().toArray();
+
+    const table = new Map<string, Objects[Kind]>(committed.entries());
     for (const { id, after } of edits) {
       if (after === undefined) table.delete(id);
       else table.set(id, after);
@@ -163,11 +177,29 @@ export class DraftView implements Draft {
     return [...table.values()] as unknown as readonly Objects[K][];
   }
 
+  find<K extends Kind>({ kind, keysOf }: Index<K>, key: string, limit = Infinity): readonly Objects[K][] {
+    const found = new Map<string, Objects[K]>();
+    for (const { tables } of [this.#committed, this.#earlier, this.own]) {
+      const table = tables.of(kind);
+      for (const id of table.ids(keysOf, key)) {
+        if (found.size >= limit) break;
+        const object = this.get(kind, id);
+        if (object === undefined) continue;
+        // A later layer may have another version.
+        if (object === table.get(id) || keysOf(object).includes(key)) found.set(id, object);
+      }
+    }
+    return [...found.values()];
+  }
+
+  follow<K extends Kind, F extends Follower<Objects[K]>>(following: Following<K, F>): F {
+    const { kind } = following;
+    const edited = { earlier: this.#earlier.editedIds(kind), own: this.own.editedIds(kind) };
+    return this.#committed.tables.follow(following, { ...edited, get: (id) => this.get(kind, id) });
+  }
+
   tasksOf(owner: TaskOwner, id: string): readonly Task[] {
-    const ids = new Set(this.#committed.tasks.ids(owner, id));
-    for (const { tasks } of [this.#earlier, this.own]) for (const taskId of tasks.ids(owner, id)) ids.add(taskId);
-    const tasks = Array.from(ids, (taskId) => this.get("task", taskId));
-    return tasks.filter((task): task is Task => task !== undefined && ownersOf(task, owner).includes(id));
+    return this.find(tasksBy[owner], id);
   }
 
   holdersOf(claim: Claim): readonly Holder[] {
@@ -232,7 +264,7 @@ export class DraftView implements Draft {
   /** The object before this write. */
   #before<K extends Kind>(kind: K, id: string): Objects[K] | undefined {
     const edit = this.#earlier.editOf(kind, id);
-    return (edit === undefined ? this.#committed.tables[kind].get(id) : edit.after) as Objects[K] | undefined;
+    return (edit === undefined ? this.#committed.tables.of(kind).get(id) : edit.after) as Objects[K] | undefined;
   }
 
   #meta(before: Meta | undefined, isSpecKept: boolean): Meta {

@@ -1,83 +1,61 @@
-import { leaveGroup } from "../../../lib/base/groups.ts";
+// The indexes of the swarm's objects that several modules use. Others are declared beside their only user.
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
+import type { KeysOf } from "../../../lib/store/mod.ts";
 import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
-import { type Claim, claimsOf } from "./claims.ts";
-import type { Holder, Kind, Objects, TaskOwner } from "./object-records.ts";
+import { networksOfService } from "./claims.ts";
+import type { Kind, Objects, TaskOwner } from "./object-records.ts";
+import { effectiveNameOf } from "./one-off.ts";
+import { taskName } from "./tasks.ts";
 
-/** Tasks by their owner. */
-export class TaskIndex {
-  readonly #ids: Readonly<Record<TaskOwner, Map<string, Set<string>>>> = {
-    service: new Map(),
-    node: new Map(),
-    network: new Map(),
-  };
-
-  ids(owner: TaskOwner, id: string): ReadonlySet<string> {
-    return this.#ids[owner].get(id) ?? none;
-  }
-
-  put(before: Task | undefined, after: Task | undefined): void {
-    for (const owner of ["service", "node", "network"] as const) {
-      for (const id of before === undefined ? [] : ownersOf(before, owner)) this.#delete(owner, id, before?.id ?? "");
-      for (const id of after === undefined ? [] : ownersOf(after, owner)) {
-        const known = this.#ids[owner].get(id);
-        if (known === undefined) this.#ids[owner].set(id, new Set([after?.id ?? ""]));
-        else known.add(after?.id ?? "");
-      }
-    }
-  }
-
-  #delete(owner: TaskOwner, id: string, taskId: string): void {
-    const known = this.#ids[owner].get(id);
-    known?.delete(taskId);
-    if (known?.size === 0) this.#ids[owner].delete(id);
-  }
+/** A way to find objects of one kind with `View.find`. It is declared once, and the store builds it at its first use. */
+export interface Index<K extends Kind> {
+  readonly kind: K;
+  readonly keysOf: KeysOf<Objects[K]>;
 }
 
-const none: ReadonlySet<string> = new Set();
-
-/** Finds the holders of claims. */
-export class ClaimIndex {
-  /** Nearly all claims have one holder, and a service may have thousands. So those get no map of their own. */
-  readonly #single = new Map<Claim, ReadonlyMap<string, Holder>>();
-  readonly #several = new Map<Claim, Map<string, Holder>>();
-
-  holders(claim: Claim): ReadonlyMap<string, Holder> {
-    return this.#single.get(claim) ?? this.#several.get(claim) ?? nobody;
-  }
-
-  put(kind: Kind, before: Objects[Kind] | undefined, after: Objects[Kind] | undefined): void {
-    if (before !== undefined) this.#remove(kind, before);
-    if (after !== undefined) this.#add(kind, after);
-  }
-
-  #remove(kind: Kind, before: Objects[Kind]): void {
-    const key = `${kind}/${before.id}`;
-    for (const claim of claimsOf(kind, before)) {
-      if (this.#single.get(claim)?.has(key)) this.#single.delete(claim);
-      else leaveGroup(this.#several, claim, key);
-    }
-  }
-
-  #add(kind: Kind, after: Objects[Kind]): void {
-    const key = `${kind}/${after.id}`;
-    const holder = { kind, id: after.id };
-    const alone: ReadonlyMap<string, Holder> = new Map([[key, holder]]);
-    for (const claim of claimsOf(kind, after)) {
-      const holders = this.holders(claim);
-      if (holders.size === 0) {
-        this.#single.set(claim, alone);
-      } else if (!holders.has(key)) {
-        this.#several.getOrInsertComputed(claim, () => new Map(holders)).set(key, holder);
-        this.#single.delete(claim);
-      }
-    }
-  }
+export function indexOf<K extends Kind>(kind: K, keysOf: KeysOf<Objects[K]>): Index<K> {
+  return { kind, keysOf };
 }
 
-const nobody: ReadonlyMap<string, Holder> = new Map();
+export const tasksBy: Readonly<Record<TaskOwner, Index<"task">>> = {
+  service: indexOf("task", ({ serviceId }) => (serviceId === "" ? [] : [serviceId])),
+  node: indexOf("task", ({ nodeId }) => (nodeId === "" ? [] : [nodeId])),
+  network: indexOf("task", networkIdsOf),
+};
 
-export function ownersOf(task: Task, owner: TaskOwner): readonly string[] {
-  if (owner === "network") return task.networks.flatMap(({ network }) => (network === undefined ? [] : [network.id]));
-  const id = owner === "service" ? task.serviceId : task.nodeId;
-  return id === "" ? [] : [id];
+function networkIdsOf({ networks }: Task): readonly string[] {
+  return networks.flatMap(({ network }) => network?.id ?? []);
 }
+
+export type NamedKind = Exclude<Kind, "cluster" | "node" | "volume" | "move">;
+
+function ownName({ spec }: Objects[Exclude<NamedKind, "task">]): readonly string[] {
+  return [spec?.annotations?.name ?? ""];
+}
+
+export const byName: { readonly [K in NamedKind]: Index<K> } = {
+  service: indexOf("service", ownName),
+  network: indexOf("network", ownName),
+  secret: indexOf("secret", ownName),
+  config: indexOf("config", ownName),
+  resource: indexOf("resource", ownName),
+  task: indexOf("task", (task) => [taskName(task)]),
+};
+
+/** A one-off service has the name of the service that it stands for. */
+export const servicesByEffectiveName = indexOf("service", ({ spec }) => [effectiveNameOf(spec?.annotations)]);
+
+/** By the networks that their specs name. */
+export const servicesByNetwork = indexOf("service", (service) =>
+  networksOfService(service).map(({ target }) => target),
+);
+
+function ownStack({ spec }: Objects["service" | "config"]): readonly string[] {
+  const stack = spec?.annotations?.labels[stackLabel];
+  return stack === undefined ? [] : [stack];
+}
+
+export const servicesByStack = indexOf("service", ownStack);
+export const configsByStack = indexOf("config", ownStack);
+
+export const resourcesByKind = indexOf("resource", ({ spec }) => [spec?.kind ?? ""]);

@@ -54,7 +54,6 @@ export const schemas: Readonly<Record<Kind, DescMessage>> = {
   volume: WeftVolumeSchema,
   move: WeftVolumeMoveSchema,
 };
-export const kindNames = Object.keys(schemas) as readonly Kind[];
 
 /** The keys of all records of a manager begin with this and a slash. */
 export const prefix = "swarm";

@@ -8,6 +8,7 @@ import { Pacer } from "../../../lib/base/pacer.ts";
 import { type Change, copiesOf, keyOf, type Seal, type Store, type StoreEvent } from "../../../lib/store/mod.ts";
 import type { Cluster, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { AddressQuarantine } from "./address-quarantine.ts";
+import { ClaimIndex } from "./claim-index.ts";
 import { type Claim, releasedBy } from "./claims.ts";
 import {
   type ClaimsView,
@@ -17,9 +18,9 @@ import {
   type EncodedEdit,
   type ObjectChange,
   Overlay,
-  type Tables,
 } from "./draft.ts";
-import { ClaimIndex, TaskIndex } from "./indexes.ts";
+import type { Follower, Following } from "./followers.ts";
+import { type Index, tasksBy } from "./indexes.ts";
 import {
   copiesPrefixOf,
   decodeMigrationNote,
@@ -36,7 +37,6 @@ import {
   indexRecord,
   type Kind,
   keyOfObject,
-  kindNames,
   type Objects,
   parseObjectKey,
   prefix,
@@ -45,6 +45,7 @@ import {
 } from "./object-records.ts";
 import { fullWrite, keyBytes } from "./record-sizes.ts";
 import type { Sealing } from "./swarm-keys.ts";
+import { Tables } from "./tables.ts";
 
 export type { ClaimsView, Draft, ObjectChange, View } from "./draft.ts";
 export type { Kind, Objects, SwarmObject } from "./object-records.ts";
@@ -74,10 +75,9 @@ export class ObjectStore implements ClaimsView, Disposable {
   readonly #store: Store;
   readonly #seal: Seal;
   readonly #clock: Clock;
-  readonly #tables = Object.fromEntries(kindNames.map((kind) => [kind, new Map()])) as unknown as Tables;
+  readonly #tables = new Tables();
   /** The results of `list`, until an object of the kind changes. */
   readonly #lists = new Map<Kind, readonly Objects[Kind][]>();
-  readonly #tasks = new TaskIndex();
   readonly #claims = new ClaimIndex();
   readonly #quarantine: AddressQuarantine;
   readonly #queue: PendingWrite[] = [];
@@ -171,18 +171,26 @@ export class ObjectStore implements ClaimsView, Disposable {
   }
 
   get<K extends Kind>(kind: K, id: string): Objects[K] | undefined {
-    return this.#tables[kind].get(id) as Objects[K] | undefined;
+    return this.#tables.of(kind).get(id);
   }
 
   /** Returns the same array until an object of the kind changes, so callers can remember what they derive from it. */
   list<K extends Kind>(kind: K): readonly Objects[K][] {
     return this.#lists.getOrInsertComputed(kind, () => [
-      ...this.#tables[kind].values(),
+      ...this.#tables.of(kind).values(),
     ]) as unknown as readonly Objects[K][];
   }
 
+  find<K extends Kind>({ kind, keysOf }: Index<K>, key: string, limit?: number): readonly Objects[K][] {
+    return this.#tables.of(kind).find(keysOf, key, limit);
+  }
+
+  follow<K extends Kind, F extends Follower<Objects[K]>>(following: Following<K, F>): F {
+    return this.#tables.follow(following, { get: (id) => this.get(following.kind, id), earlier: [], own: [] });
+  }
+
   tasksOf(owner: TaskOwner, id: string): readonly Task[] {
-    return [...this.#tasks.ids(owner, id)].map((taskId) => this.#tables.task.get(taskId) as Task);
+    return this.find(tasksBy[owner], id);
   }
 
   holdersOf(claim: Claim): readonly Holder[] {
@@ -319,12 +327,9 @@ export class ObjectStore implements ClaimsView, Disposable {
   }
 
   #apply(edit: Edit): ObjectChange {
-    const table = this.#tables[edit.kind];
-    const before = table.get(edit.id);
+    const before = this.get(edit.kind, edit.id);
     this.#lists.delete(edit.kind);
-    if (edit.after === undefined) table.delete(edit.id);
-    else table.set(edit.id, edit.after);
-    if (edit.kind === "task") this.#tasks.put(before as Task | undefined, edit.after as Task | undefined);
+    this.#tables.set(edit.kind, edit.id, edit.after);
     this.#claims.put(edit.kind, before, edit.after);
     return { ...edit, before } as ObjectChange;
   }
@@ -335,7 +340,7 @@ export class ObjectStore implements ClaimsView, Disposable {
   }
 
   #draft(batch: Overlay, lastIndex: bigint): DraftView {
-    const committed = { tables: this.#tables, tasks: this.#tasks, claims: this.#claims, quarantine: this.#quarantine };
+    const committed = { tables: this.#tables, claims: this.#claims, quarantine: this.#quarantine };
     return new DraftView(committed, batch, { index: lastIndex + 1n, now: this.#clock.wall() });
   }
 }

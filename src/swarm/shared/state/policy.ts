@@ -18,6 +18,7 @@ import type { Network, Node, Service, Task } from "../../../lib/wire/gen/swarm_o
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import type { PortConfig } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { networksOfService } from "./claims.ts";
+import { servicesByNetwork } from "./indexes.ts";
 import type { View } from "./objects.ts";
 import { effectiveNameOf } from "./one-off.ts";
 import { isHostPort, servicePort } from "./ports.ts";
@@ -36,8 +37,8 @@ export function aliasesOf({ spec }: Service): readonly string[] {
   return networksOfService({ spec }).flatMap(({ aliases }) => aliases);
 }
 
-export function servicesOn(view: Pick<View, "list">, networkId: string): readonly Service[] {
-  return view.list("service").filter(({ spec }) => networkIdsOf(spec).includes(networkId));
+export function servicesOn(view: Pick<View, "find">, networkId: string): readonly Service[] {
+  return view.find(servicesByNetwork, networkId);
 }
 
 /** The networks that the user has attached the service to. */

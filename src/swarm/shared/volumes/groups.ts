@@ -1,7 +1,9 @@
 // `weft.volumes.group`: the services of a stack that have the same value keep their volumes on one node.
+
 import { readLabel } from "../../../lib/base/labels/read.ts";
 import { stackLabel } from "../../../lib/base/labels/stack.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { indexOf } from "../state/indexes.ts";
 import type { View } from "../state/objects.ts";
 import { effectiveNameOf } from "../state/one-off.ts";
 import { bindingOf, volumeRecordOf } from "./locations.ts";
@@ -14,6 +16,8 @@ export function groupNameOf(service: Service | undefined): string {
   return hasOnePlace ? (readLabel(spec?.annotations?.labels, "weft.volumes.group") ?? "") : "";
 }
 
+const servicesByGroup = indexOf("service", (service) => [groupNameOf(service)].filter((name) => name !== ""));
+
 /** The services with volumes in the service's group, including itself. */
 export function groupMembersOf(view: View, serviceId: string): readonly Service[] {
   const service = view.get("service", serviceId);
@@ -21,8 +25,7 @@ export function groupMembersOf(view: View, serviceId: string): readonly Service[
   if (name === "") return [];
   const stack = service?.spec?.annotations?.labels[stackLabel];
   return view
-    .list("service")
-    .filter((other) => groupNameOf(other) === name)
+    .find(servicesByGroup, name)
     .filter(({ spec }) => spec?.annotations?.labels[stackLabel] === stack && keepsVolumes(spec));
 }
 

@@ -12,6 +12,7 @@ import {
   VolumeRecordSchema,
 } from "../../../lib/wire/gen/volumes_pb.ts";
 import { nameOfNode } from "../node-name.ts";
+import { servicesByEffectiveName } from "../state/indexes.ts";
 import type { View } from "../state/objects.ts";
 import { effectiveNameOf } from "../state/one-off.ts";
 import { isShuttingDown } from "../state/shutting-down.ts";
@@ -150,7 +151,6 @@ export function describeLocation(view: Records, record: VolumeRecord, nodeId: st
 /** The services of these bindings that still exist, and the one-off services that stand for them, by name. */
 export function servicesOf(view: View, bindings: readonly VolumeBinding[]): ReadonlyMap<string, Service> {
   const names = new Set(bindings.map(({ service }) => service));
-  const all = names.size === 0 ? [] : view.list("service");
-  const bound = all.filter(({ spec }) => names.has(effectiveNameOf(spec?.annotations)));
+  const bound = [...names].flatMap((name) => view.find(servicesByEffectiveName, name));
   return new Map(bound.map((one) => [one.spec?.annotations?.name ?? "", one]));
 }

@@ -1,8 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import type { ContainerSpec, ServiceSpec } from "../../../../lib/wire/gen/swarm_specs_pb.ts";
+import { indexOf } from "../../../shared/state/indexes.ts";
 import { isForManagersOnly, managersOnlyLabel } from "../../../shared/state/managers-only.ts";
 import type { View } from "../../../shared/state/objects.ts";
+import { specsOf } from "../../../shared/state/service-versions.ts";
 import { invalid } from "./refusals.ts";
 
 /** Secrets and configs, which services refer to. */
@@ -35,6 +37,13 @@ export function referencesOfService(spec: ServiceSpec | undefined, kind: DataKin
   const runtime = spec?.task?.runtime;
   return runtime?.case === "container" ? referencesOf(runtime.value, kind) : [];
 }
+
+/** By the ids of the secrets and configs that their specs name, also those to which a rollback can return. */
+export const servicesByReference = indexOf("service", (service) =>
+  specsOf(service)
+    .flatMap((spec) => [...referencesOfService(spec, "secret"), ...referencesOfService(spec, "config")])
+    .map(({ id }) => id),
+);
 
 /** Checks that each reference has an id, a name and a target of its own. @throws {ConnectError} in swarmkit's words. */
 export function checkReferenceForms(kind: DataKind, references: readonly DataReference[]): void {

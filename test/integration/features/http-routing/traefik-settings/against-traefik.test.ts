@@ -52,7 +52,7 @@ function viewOf({ args = [], env = [], files = {} }: Case): TraefikView {
 
 /** The routers that reach the reader of labels, without those that it refuses for unknown middlewares or TLS options. */
 function linesOfWeft(view: TraefikView, { services = usualServices }: Case): string[] {
-  const names = view.namesOf(services);
+  const names = view.namesOf(() => services);
   const routers = services.flatMap((service) => names.routersOf(view.apply(service).labels, "http"));
   return routers.flatMap(({ name, labels }) => {
     const get = (label: string) => labels.get(`http.routers.${name}.${label}`) ?? "";

@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { type Service, ServiceSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { viewOf } from "../../../swarm/shared/mod.ts";
 import { defaultSettings } from "../haproxy/settings.ts";
 import { proxyService } from "../proxy-service.ts";
 import { withRules } from "../proxy-sets.ts";
-import { swarmFacts } from "../swarm-facts.ts";
 import { defaultTraefik } from "../traefik-settings/model.ts";
-import type { RoutingState } from "./access.ts";
-import { preloadAccess, readAllAccess } from "./access-cache.ts";
+import { RouteIndex } from "./route-index.ts";
+import { preloadRouting, routingIn } from "./routing.ts";
+import { routingAmong } from "./testing.ts";
 
 const proxies = create(ServiceSchema, {
   spec: withRules(proxyService({ ...defaultSettings, readsTraefik: true }), { traefik: defaultTraefik }),
@@ -27,50 +28,37 @@ function routed(name: string, { host = name, user = "ann" } = {}): Service {
   });
 }
 
-/** Each reading of a service's labels looks up its network. */
-let lookups = 0;
-
-function stateOf(own: readonly Service[]): RoutingState {
-  const services = [proxies, ...own];
-  const networkOf = (name: string) => {
-    lookups++;
-    return { name, driver: "overlay" };
-  };
-  return {
-    services,
-    facts: swarmFacts(
-      networkOf,
-      () => [],
-      () => services,
-    ),
-  };
-}
-
 test("a service is read again only when those that define its middleware stop agreeing on it", () => {
-  const [kept, defining] = [routed("kept", { user: "" }), routed("defining")];
-  const accessBeside = (other: Service) => readAllAccess(stateOf([kept, defining, other])).get("kept");
+  const { routes, networkOf } = routingAmong([proxies, routed("kept", { user: "" }), routed("defining")]);
+  const accessBeside = (other: Service) => {
+    routes.set(other.id, other);
+    routes.refresh(networkOf);
+    return routes.around({ names: ["kept"], hosts: [] })[0];
+  };
   const first = accessBeside(routed("other"));
   assert.equal(first?.routes[0]?.isServed, true);
   assert.equal(accessBeside(routed("other", { host: "renamed" })), first);
   assert.equal(accessBeside(routed("other", { user: "bob" }))?.routes[0]?.isServed, false);
 });
 
-test("many services are preloaded in turns, after which none is read again", async () => {
+test("many services are preloaded in turns, after which none is read again", async (t) => {
   const services = Array.from({ length: 100 }, (_, index) =>
     serviceOf(`web${index}`, { "com.docker.lb.hosts": `${index}.example` }),
   );
-  lookups = 0;
+  const view = viewOf(services.map((object) => ({ kind: "service", object })));
+  const { mock } = t.mock.method(RouteIndex.prototype, "refresh");
+  const readCount = () => mock.calls.reduce((sum, { result = [] }) => sum + result.length, 0);
   const inTurns: number[] = [];
   let next = setImmediate(function note() {
-    inTurns.push(lookups);
-    lookups = 0;
+    inTurns.push(readCount());
+    mock.resetCalls();
     next = setImmediate(note);
   });
-  await preloadAccess(stateOf(services), new AbortController().signal);
+  await preloadRouting(view, new AbortController().signal);
   clearImmediate(next);
   const all = inTurns.reduce((sum, count) => sum + count);
   assert.ok(all >= 90 && Math.max(...inTurns) < all / 5, inTurns.join());
-  lookups = 0;
-  readAllAccess(stateOf(services));
-  assert.equal(lookups, 0);
+
+  const { routes, networkOf } = routingIn(view);
+  assert.deepEqual(routes.refresh(networkOf), []);
 });
