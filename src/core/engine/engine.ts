@@ -193,8 +193,8 @@ export interface Images {
     options: {
       readonly force: boolean;
       readonly noPrune: boolean;
-      /** The services that need images, by the images' ids. Without `force` these are not deleted. */
-      readonly services?: ReadonlyMap<string, string>;
+      /** The name of a service that needs the image. Without `force` such an image is not deleted. */
+      readonly serviceUsing?: (imageId: string) => string | undefined;
       readonly usedBy: (imageId: string) => readonly ContainerRecord[];
     },
   ): Promise<readonly ({ readonly untagged: string } | { readonly deleted: string })[]>;

@@ -17,10 +17,13 @@ import {
   repositoryName,
   withDefaultTag,
 } from "./reference.ts";
+import { isIdPrefix } from "./removal.ts";
 import { chainBytes } from "./unpack.ts";
 
 /** The beginning of an anchor's labels that end with the id of an ancestor. */
 const ancestorLabel = "weft/ancestor/";
+
+const mayBeId = /^(?:sha256:)?[a-f0-9]+$/;
 
 /**
  * The images of this host. containerd's image records are the truth; their targets are roots for garbage collection:
@@ -71,13 +74,35 @@ export class Catalog implements Disposable {
     const name = recordName(term);
     const entry = await this.named(name);
     if (entry !== undefined) return entry;
-    return findEntry(/^(?:sha256:)?[a-f0-9]+$|@/.test(term) ? await this.entries() : [], term);
+    return findEntry(mayBeId.test(term) || term.includes("@") ? await this.entries() : [], term);
+  }
+
+  /** Like `named`, without the image's names, of which there may be thousands. */
+  async imageNamed(name: string): Promise<StoredImage | undefined> {
+    return (await this.#records.current()).image(name);
+  }
+
+  /** Like `find`, without the image's names. */
+  async findImage(term: string): Promise<StoredImage> {
+    return (await this.imageNamed(recordName(term))) ?? (await this.find(term));
+  }
+
+  /** The image that `docker rmi` means, with the names that decide its plan. The term is the image's id for a former one. */
+  async findToRemove(term: string): Promise<{ image: StoredImage; references: readonly string[]; term: string }> {
+    const index = await this.#records.current();
+    const name = recordName(term);
+    const image = index.get(name)?.image;
+    if (image !== undefined && !mayBeId.test(term)) return { image, references: index.namesAround(name), term };
+
+    const entry = await this.find(term);
+    const isFormerId = entry.formerIds.some((id) => isIdPrefix(id, term));
+    return { image: entry, references: [...entry.tags, ...entry.digests], term: isFormerId ? entry.id : term };
   }
 
   /** One of the images that have this snapshot, at the top or below. */
   async userOf(chainId: string): Promise<CatalogEntry | undefined> {
     const index = await this.#records.current();
-    const [id] = index.usersOf(chainId);
+    const [id] = index.usersOf(chainId, 1);
     return id === undefined ? undefined : index.entry(id);
   }
 
@@ -85,7 +110,7 @@ export class Catalog implements Disposable {
   async ownSnapshots({ document }: StoredImage): Promise<readonly string[]> {
     const index = await this.#records.current();
     return chainIds(document.diffIds)
-      .filter((key) => index.usersOf(key).size <= 1)
+      .filter((key) => index.usersOf(key, 2).length <= 1)
       .reverse();
   }
 
@@ -102,7 +127,7 @@ export class Catalog implements Disposable {
   }
 
   async toRun(term: string): Promise<ImageToRun> {
-    return toRun(await this.find(term));
+    return toRun(await this.findImage(term));
   }
 
   /**

@@ -393,7 +393,7 @@ class OpenImages implements Images, AsyncDisposable {
       throw new EngineError("invalid", "refusing to create an ambiguous tag using digest algorithm as name");
     }
     const id = await this.#catalog.exclusively(async () => {
-      const image = await this.#catalog.find(source);
+      const image = await this.#catalog.findImage(source);
       await this.#catalog.publish(image, [canonicalString(reference)]);
       return image.id;
     });
@@ -490,11 +490,11 @@ class OpenImages implements Images, AsyncDisposable {
 
   /** There are none if the image has been removed again. */
   async #labelsOf(reference: Reference): Promise<Readonly<Record<string, string>>> {
-    return (await this.#catalog.named(canonicalString(withDefaultTag(reference))))?.document.config.labels ?? {};
+    return (await this.#catalog.imageNamed(canonicalString(withDefaultTag(reference))))?.document.config.labels ?? {};
   }
 
   async #emitWithLabels(action: string, id: string, name: string): Promise<void> {
-    this.#emit(action, id, { ...(await this.#catalog.named(id))?.document.config.labels, name });
+    this.#emit(action, id, { ...(await this.#catalog.imageNamed(id))?.document.config.labels, name });
   }
 
   #emit(action: string, id: string, attributes: Readonly<Record<string, string>>): void {

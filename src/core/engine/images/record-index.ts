@@ -1,4 +1,4 @@
-import { leaveGroup } from "../../../lib/base/groups.ts";
+import { IndexedTable, type KeysOf } from "../../../lib/store/mod.ts";
 import { type ConfigDocument, chainIds, type Descriptor, type Manifest } from "./codec.ts";
 import { isDigest } from "./reference.ts";
 
@@ -51,53 +51,89 @@ export function storedImage(target: Descriptor, { config, layers }: Manifest, do
   return { id: config.digest, target, layers, contentBytes, document };
 }
 
+function isTag(name: string): boolean {
+  return !isDigest(name) && !name.includes("@");
+}
+
+function repositoryOf(name: string): string {
+  return name.replace(/@.*|:[^:/]*$/, "");
+}
+
+const byImage: KeysOf<ImageRecord> = ({ image }) => (image === undefined ? [] : [image.id]);
+
+/** Tags and digests are each found by their image, and by their image and repository. */
+const byKindOfName: KeysOf<ImageRecord> = ({ name, image }) => {
+  if (image === undefined || isDigest(name)) return [];
+  const key = `${isTag(name) ? "tag" : "digest"} ${image.id}`;
+  return [key, `${key} ${repositoryOf(name)}`];
+};
+
+const bySnapshot: KeysOf<StoredImage> = ({ document }) => chainIds(document.diffIds);
+
 /** Image records by name, by image and by snapshot. Only `all` and `entries` cost more where there are more images. */
 export class RecordIndex {
-  readonly #records = new Map<string, ImageRecord>();
-  /** The names of each image's records, by its id. */
-  readonly #names = new Map<string, Set<string>>();
-  /** The ids of the images that need a snapshot, by its chain id. */
-  readonly #users = new Map<string, Set<string>>();
+  readonly #records = new IndexedTable<ImageRecord>();
+  /** The images that have a record, by their ids. */
+  readonly #images = new IndexedTable<StoredImage>();
 
   get(name: string): ImageRecord | undefined {
     return this.#records.get(name);
   }
 
   all(): readonly ImageRecord[] {
-    return [...this.#records.values()];
+    return this.#records.values().toArray();
   }
 
   set(record: ImageRecord): void {
     const { name, image } = record;
     this.delete(name);
     this.#records.set(name, record);
-    if (image === undefined) return;
-    if (!this.#names.has(image.id))
-      for (const key of chainIds(image.document.diffIds)) join(this.#users, key, image.id);
-    join(this.#names, image.id, name);
+    if (image !== undefined && this.#images.get(image.id) === undefined) this.#images.set(image.id, image);
   }
 
   delete(name: string): void {
-    const image = this.#records.get(name)?.image;
-    this.#records.delete(name);
-    if (image === undefined) return;
-    leaveGroup(this.#names, image.id, name);
-    if (this.#names.has(image.id)) return;
-    for (const key of chainIds(image.document.diffIds)) leaveGroup(this.#users, key, image.id);
+    const id = this.#records.get(name)?.image?.id;
+    this.#records.set(name, undefined);
+    if (id !== undefined && this.#records.count(byImage, id) === 0) this.#images.set(id, undefined);
   }
 
-  /** The ids of the images that have this snapshot, at the top or below. */
-  usersOf(chainId: string): ReadonlySet<string> {
-    return this.#users.get(chainId) ?? new Set();
+  /** The image that has a record of exactly this name, or this id. */
+  image(name: string): StoredImage | undefined {
+    return this.#records.get(name)?.image ?? this.#images.get(name);
+  }
+
+  /** The ids of up to `limit` images that have this snapshot, at the top or below. */
+  usersOf(chainId: string, limit: number): readonly string[] {
+    return this.#images.find(bySnapshot, chainId, limit).map(({ id }) => id);
+  }
+
+  /**
+   * Enough of an image's names to plan the removal of this one: the digests of its repository, one digest of another, two
+   * tags of its repository, and two of any.
+   */
+  namesAround(name: string): readonly string[] {
+    const id = this.#records.get(name)?.image?.id;
+    const inRepository = `${id} ${repositoryOf(name)}`;
+    const namesOf = (key: string, limit?: number) =>
+      this.#records.find(byKindOfName, key, limit).map((one) => one.name);
+    const digests = namesOf(`digest ${inRepository}`);
+    const names = new Set([
+      name,
+      ...digests,
+      ...namesOf(`digest ${id}`, digests.length + 1),
+      ...namesOf(`tag ${inRepository}`, 2),
+      ...namesOf(`tag ${id}`, 2),
+    ]);
+    return [...names].sort(byText);
   }
 
   /** An image may have several manifests. The entry has that of its first name. */
   entry(id: string): CatalogEntry | undefined {
-    const names = [...(this.#names.get(id) ?? [])].sort(byText);
+    const names = [...this.#records.ids(byImage, id)].sort(byText);
     const image = this.#records.get(names[0] ?? "")?.image;
     if (image === undefined) return undefined;
     const digests = names.filter((name) => name.includes("@"));
-    const tags = names.filter((name) => !isDigest(name) && !name.includes("@"));
+    const tags = names.filter(isTag);
     const taggedMs = tags.reduce((last, tag) => Math.max(last, this.#records.get(tag)?.updatedMs ?? 0), 0);
     const lastTaggedAt = taggedMs === 0 ? undefined : new Date(taggedMs).toISOString();
     const formerIds = labelSuffixes(this.#records.get(id), formerIdLabel);
@@ -106,13 +142,12 @@ export class RecordIndex {
 
   /** All images, in the order of their first names. */
   entries(): readonly CatalogEntry[] {
-    const ids = [...this.#records.keys()].sort(byText).flatMap((name) => this.#records.get(name)?.image?.id ?? []);
+    const ids = this.all()
+      .map(({ name }) => name)
+      .sort(byText)
+      .flatMap((name) => this.#records.get(name)?.image?.id ?? []);
     return [...new Set(ids)].flatMap((id) => this.entry(id) ?? []);
   }
-}
-
-function join(groups: Map<string, Set<string>>, key: string, member: string): void {
-  groups.set(key, (groups.get(key) ?? new Set<string>()).add(member));
 }
 
 function byText(one: string, other: string): number {

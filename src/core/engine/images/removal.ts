@@ -7,7 +7,7 @@ import { familiarString, parseReference, type Reference, repositoryName, withDef
 
 export interface RemovalRequest {
   readonly imageId: string;
-  /** The canonical names of the image, with all tags and digests. */
+  /** The canonical names of the image. For a term that is a name, those of `RecordIndex.namesAround` are enough. */
   readonly references: readonly string[];
   /** The name or id that the user typed. */
   readonly term: string;

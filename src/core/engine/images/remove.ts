@@ -1,9 +1,9 @@
 import { EngineError } from "../../../lib/base/errors.ts";
 import type { Images } from "../engine.ts";
 import type { Catalog } from "./catalog.ts";
-import type { CatalogEntry } from "./record-index.ts";
+import type { StoredImage } from "./record-index.ts";
 import { familiarOf } from "./reference.ts";
-import { isIdPrefix, planRemoval, unusedNames } from "./removal.ts";
+import { planRemoval, unusedNames } from "./removal.ts";
 import { type SizesDeps, snapshotBytes } from "./sizes.ts";
 
 export interface RemoveDeps extends SizesDeps {
@@ -18,13 +18,11 @@ type Removed = Awaited<ReturnType<Images["remove"]>>;
 export function removeImage(deps: RemoveDeps, ...[term, options]: Parameters<Images["remove"]>): Promise<Removed> {
   const { catalog } = deps;
   return catalog.exclusively(async () => {
-    const entry = await catalog.find(term);
-    const references = [...entry.tags, ...entry.digests];
+    const { image: entry, references, term: named } = await catalog.findToRemove(term);
     const containers = options.usedBy(entry.id);
-    const named = entry.formerIds.some((id) => isIdPrefix(id, term)) ? entry.id : term;
     const plan = planRemoval({ imageId: entry.id, references, term: named, force: options.force, containers });
     if (!plan.deleteImage) return await untag(deps, entry, plan.untag);
-    const service = options.force ? undefined : options.services?.get(entry.id);
+    const service = options.force ? undefined : options.serviceUsing?.(entry.id);
     if (service !== undefined) {
       throw new EngineError(
         "conflict",
@@ -64,14 +62,14 @@ export async function pruneImages(
 }
 
 /** Removes all names, and then the image. Its own layers are deleted before this returns. */
-async function removeWhole(deps: RemoveDeps, entry: CatalogEntry, names: readonly string[]): Promise<Removed> {
+async function removeWhole(deps: RemoveDeps, entry: StoredImage, names: readonly string[]): Promise<Removed> {
   const untagged = await untag(deps, entry, names);
   await deps.catalog.forget(entry.id);
   deps.emit("delete", entry.id, { name: entry.id });
   return [...untagged, { deleted: entry.id }];
 }
 
-async function untag({ catalog, emit }: RemoveDeps, entry: CatalogEntry, names: readonly string[]): Promise<Removed> {
+async function untag({ catalog, emit }: RemoveDeps, entry: StoredImage, names: readonly string[]): Promise<Removed> {
   for (const name of names) {
     await catalog.forget(name);
     emit("untag", entry.id, { ...entry.document.config.labels, name: entry.id });

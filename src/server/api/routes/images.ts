@@ -10,7 +10,7 @@ import type { ApiModules, Route } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 import { parseUntil, pruneBoundary } from "../parse/until.ts";
 import { historyLine, imageInspect, imageManifests, imageSummary } from "../shapes/image.ts";
-import { neededImages, serviceImages } from "./local-image.ts";
+import { neededImages, serviceUsing } from "./local-image.ts";
 
 export const imageRoutes: readonly Route[] = [
   { method: "GET", path: "/images/json", handle: list },
@@ -147,7 +147,7 @@ async function remove(call: Call, modules: ApiModules): Promise<Reply> {
   const removed = await modules.images.remove(call.params["name"] ?? "", {
     force: call.query.flag("force"),
     noPrune: call.query.flag("noprune"),
-    services: await serviceImages(modules),
+    serviceUsing: (id) => serviceUsing(id, modules),
     usedBy: (id) =>
       modules.containers
         .list()

@@ -4,7 +4,14 @@ import { EngineError, hasCode } from "../../../lib/base/errors.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { PlacementSchema, PlatformSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { localImageLabel, localImagesOf, wantsLocalImage } from "../../../swarm/shared/mod.ts";
+import {
+  indexOf,
+  localImageLabel,
+  localImagesOf,
+  nameOfService,
+  type View,
+  wantsLocalImage,
+} from "../../../swarm/shared/mod.ts";
 import type { ApiModules } from "../modules.ts";
 
 /**
@@ -62,21 +69,25 @@ function withInheritedImage(spec: ServiceSpec, before: ServiceSpec | undefined):
   };
 }
 
-/** The name of a service that needs each image, by the image's id. It is empty unless this node is a manager. */
-export async function serviceImages({ swarm }: Pick<ApiModules, "swarm">): Promise<ReadonlyMap<string, string>> {
+const servicesByImage = indexOf("service", localImagesOf);
+
+/** Undefined unless this node is a manager. */
+function recordsOf({ swarm }: Pick<ApiModules, "swarm">): View | undefined {
   try {
-    const services = await swarm.control().services();
-    return new Map(
-      services.flatMap((service) => localImagesOf(service).map((id) => [id, service.spec?.annotations?.name ?? ""])),
-    );
+    return swarm.control().view();
   } catch (error) {
-    if (error instanceof EngineError) return new Map();
+    if (error instanceof EngineError) return undefined;
     throw error;
   }
+}
+
+/** The name of a service that needs the image. */
+export function serviceUsing(imageId: string, modules: Pick<ApiModules, "swarm">): string | undefined {
+  return recordsOf(modules)?.find(servicesByImage, imageId, 1).map(nameOfService)[0];
 }
 
 /** The ids of the images that services or features need. */
 export async function neededImages(modules: ApiModules): Promise<ReadonlySet<string>> {
   const ids = modules.features.flatMap((feature) => feature.keptImages?.(modules) ?? []);
-  return new Set([...ids, ...(await serviceImages(modules)).keys()]);
+  return new Set([...ids, ...(recordsOf(modules)?.list("service").flatMap(localImagesOf) ?? [])]);
 }
