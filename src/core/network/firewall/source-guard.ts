@@ -187,13 +187,15 @@ export class SourceGuard {
   /**
    * The addresses that the container's programs see on its other networks. A socket with one of them sends through any interface.
    * One that lies in this network's subnets does not count, because it may be a neighbour's.
+   * An HTTP proxy binds no socket to its address on a route's network, and may be on hundreds of those.
    */
-  #otherAddresses({ sandboxId, networkId }: Endpoint): readonly IpAddress[] {
+  #otherAddresses({ sandboxId, networkId, request }: Endpoint): readonly IpAddress[] {
+    if (request.isAutomatic) return [];
     const { catalogue } = this.#deps;
     const pools = catalogue.network(networkId)?.pools ?? [];
     return catalogue
       .endpointsOf(sandboxId)
-      .filter(({ hiddenBehind }) => hiddenBehind === undefined)
+      .filter((other) => other.hiddenBehind === undefined && !other.request.isAutomatic)
       .flatMap(({ ipv4, ipv6 }) => [ipv4?.address, ipv6?.address])
       .filter((address) => address !== undefined)
       .filter((address) => !pools.some(({ subnet }) => contains(subnet, address)));
