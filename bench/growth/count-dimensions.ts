@@ -3,10 +3,6 @@ import { nameOf } from "./api-fillers.ts";
 import { type Dimension, type Trial, times } from "./model.ts";
 import { create, type Kind, kinds, live, remove, untilNoContainers, untilTasksSettle, update } from "./objects.ts";
 
-function subnetOf(index: number) {
-  return { IPAM: { Config: [{ Subnet: `10.${100 + (index >> 8)}.${index & 255}.0/24` }] } };
-}
-
 const clients = 4;
 const overlaysPerService = 100;
 const noReplicas = { Mode: { Replicated: { Replicas: 0 } } };
@@ -169,7 +165,6 @@ async function checkDeployment({ host, size, step }: Trial): Promise<void> {
 
 export const countDimensions: readonly Dimension[] = [
   many("containers", 500, { kind: kinds.container }),
-  many("bridges", 1000, { kind: kinds.network, fieldsOf: subnetOf }),
   many("overlays", 3000, { kind: kinds.overlay, removeAll: pruneOverlays }),
   many("volumes", 3000, { kind: kinds.volume }),
   many("services", 2000, { kind: kinds.service, fieldsOf: () => noReplicas }),

@@ -16,8 +16,8 @@ export interface Trial {
   clientStep<T>(name: string, work: () => T): Promise<Awaited<T>>;
   /** Measures how much weftd's heap has grown since the trial began. */
   weigh(): Promise<void>;
-  /** Weighs, and measures the commands of `weft`, the dashboard and a restart. */
-  observe(): Promise<void>;
+  /** Weighs, and measures the commands of `weft`, the dashboard and a restart. @param commands besides the usual ones. */
+  observe(commands?: readonly string[]): Promise<void>;
   /** Records a `Refusal` after which the trial goes on, and throws any other error. */
   tolerate(error: unknown): void;
 }

@@ -30,10 +30,10 @@ const firstMessages: readonly (ReportName | Message["kind"])[] = ["ready", "doct
 const timeoutMs = 120_000;
 
 /** Runs the commands that list and inspect, against `DOCKER_HOST`, and discards their output. @throws {Refusal} */
-export async function runCommands(): Promise<void> {
+export async function runCommands(further: readonly string[]): Promise<void> {
   const outputs = [process.stdout, process.stderr].map((stream) => mock.method(stream, "write", () => true));
   try {
-    for (const line of commands) await runCommand(line);
+    for (const line of [...commands, ...further]) await runCommand(line);
   } finally {
     for (const output of outputs) output.mock.restore();
     mock.reset();

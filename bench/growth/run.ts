@@ -8,6 +8,7 @@ import { joinHosts, openWeft } from "../engines.ts";
 import { apiDimensions } from "./api-dimensions.ts";
 import { composeDimensions } from "./compose-dimensions.ts";
 import { countDimensions } from "./count-dimensions.ts";
+import { networkDimensions } from "./network-dimensions.ts";
 import { ProbedHost, probeFlags } from "./probed-host.ts";
 import { openDashboard } from "./readers.ts";
 import { describeGrowth, type Growth, summarize } from "./report.ts";
@@ -35,7 +36,7 @@ async function measureEmptyRestart(host: ProbedHost): Promise<number> {
 
 async function main(signal: AbortSignal): Promise<void> {
   const wanted = new RegExp(options.only);
-  const all = [...composeDimensions, ...apiDimensions, ...textDimensions, ...countDimensions];
+  const all = [...composeDimensions, ...apiDimensions, ...textDimensions, ...countDimensions, ...networkDimensions];
   const dimensions = all.filter(({ name }) => wanted.test(name));
   if (options.profiles !== undefined) mkdirSync(options.profiles, { recursive: true });
 

@@ -62,10 +62,10 @@ async function tryAt(bench: Bench, dimension: Dimension, { size, shouldRestart }
     async weigh() {
       if (emptyRestartMs !== undefined) memoryMiB = (await host.heapMiB()) - heapBeforeMiB;
     },
-    async observe() {
+    async observe(commands = []) {
       if (emptyRestartMs === undefined) return;
       await trial.weigh();
-      await readWith("weft", runCommands);
+      await readWith("weft", () => runCommands(commands));
       await readWith("dashboard", openDashboard);
       if (!shouldRestart) return;
 
