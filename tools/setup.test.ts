@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { commands, whyUnavailable } from "../src/clients/cli/commands.ts";
+import { whyUnavailable } from "../src/clients/cli/command-list.ts";
+import { commands } from "../src/clients/cli/commands.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 const world = mkdtempSync(join(tmpdir(), "setup-"));

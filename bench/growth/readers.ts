@@ -1,7 +1,7 @@
 // Reads a host as users do: with the commands of `weft`, and with the dashboard. Both run in this process.
 import { mock } from "node:test";
 import { parseArguments } from "../../src/clients/cli/command.ts";
-import { findCommand } from "../../src/clients/cli/commands.ts";
+import { allCommands } from "../../src/clients/cli/commands.ts";
 import { dashboardDaemon } from "../../src/clients/cli/dashboard.ts";
 import { follow } from "../../src/clients/ui/follow.ts";
 import type { Message, ReportName } from "../../src/clients/ui/model.ts";
@@ -41,7 +41,7 @@ export async function runCommands(further: readonly string[]): Promise<void> {
 }
 
 async function runCommand(line: string): Promise<void> {
-  const { command, rest } = findCommand(line.split(" "));
+  const { command, rest } = allCommands.find(line.split(" "));
   try {
     await command.run(parseArguments(command, rest), AbortSignal.timeout(timeoutMs));
   } catch (cause) {

@@ -1,7 +1,7 @@
 // Finds the `weft` commands in a text, and parses as much of each as the text has.
 
 import { type Command, parseArguments } from "../../src/clients/cli/command.ts";
-import { findCommand, groupOf } from "../../src/clients/cli/commands.ts";
+import { allCommands } from "../../src/clients/cli/commands.ts";
 import { messageOf } from "../../src/lib/base/errors.ts";
 
 export interface Text {
@@ -35,8 +35,8 @@ export function commandProblems({ text, kind }: Text): readonly string[] {
 function parse(words: readonly string[], kind: Text["kind"]): void {
   const [first = "", second = kind === "script" ? "" : unknownValue] = words;
   if (["help", "version"].includes(first) || words.includes("--help")) return;
-  if (groupOf(first).length > 0 && (isPlaceholder(second) || second.endsWith(unknownValue))) return;
-  const { command, rest } = findCommand(words);
+  if (allCommands.groupOf(first).length > 0 && (isPlaceholder(second) || second.endsWith(unknownValue))) return;
+  const { command, rest } = allCommands.find(words);
   if (kind === "script") {
     parseArguments(withPlaceholders(command), rest, (warning) => {
       throw new Error(warning);

@@ -23,9 +23,15 @@ export interface Command {
   readonly hasOptionsFirst?: boolean;
   /** The name of the program that gets all arguments unchanged. The command then has no options of its own. */
   readonly handsOn?: string;
+  /** `host`: it does not work through the API, but on the Linux host where it runs. `sources`: it needs a checkout. */
+  readonly needs?: "host" | "sources";
   readonly example: string;
   /** @returns the exit status; undefined means 0. */
   readonly run: (given: ParsedArguments, signal: AbortSignal) => Promise<number | undefined>;
+}
+
+export function allNeeding(needs: NonNullable<Command["needs"]>, commands: readonly Command[]): readonly Command[] {
+  return commands.map((command) => ({ ...command, needs }));
 }
 
 /**

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Command, helpOf, parseArguments, UsageError } from "./command.ts";
-import { commands, findCommand, whyUnavailable } from "./commands.ts";
+import { whyUnavailable } from "./command-list.ts";
+import { allCommands, commands } from "./commands.ts";
 import { fullOverview, overview } from "./overview.ts";
 
 /** Makes as many words as the command needs. */
@@ -25,7 +26,7 @@ for (const command of commands) {
     assert.ok(fullOverview("checkout").includes(`  ${name} `));
     // The example ends at a redirection. In `eval "$(…)"` only the command inside counts.
     const [, words = ""] = /weft ([^<)]+)/.exec(example) ?? [];
-    const found = findCommand(words.trim().split(/\s+/));
+    const found = allCommands.find(words.trim().split(/\s+/));
     assert.equal(found.command, command);
     parseArguments(command, found.rest);
   });
@@ -41,7 +42,7 @@ for (const command of commands) {
   });
 
   test(`weft ${name} refuses what it does not know, with its own usage`, () => {
-    assert.equal(findCommand(name.split(" ")).command, command);
+    assert.equal(allCommands.find(name.split(" ")).command, command);
     const refuses = (args: readonly string[], message: RegExp) =>
       assert.throws(
         () => parseArguments(command, args),
@@ -69,28 +70,28 @@ for (const command of commands) {
 
 test("a URL in the wrong place is not quoted", () => {
   const url = "https://example.com/token";
-  assert.throws(() => findCommand(["notify", url]), /unknown notify command \(a URL\): expected one of: add/);
-  const { command, rest } = findCommand(["notify", "add", "ops", url]);
+  assert.throws(() => allCommands.find(["notify", url]), /unknown notify command \(a URL\): expected one of: add/);
+  const { command, rest } = allCommands.find(["notify", "add", "ops", url]);
   assert.throws(() => parseArguments(command, rest), /unexpected argument \(a URL\)$/);
 });
 
 test("a command that is not there is distinguished from one that is half said", () => {
   assert.throws(
-    () => findCommand(["dmeo"]),
+    () => allCommands.find(["dmeo"]),
     /^Error: unknown command "dmeo"; did you mean "demo"\? 'weft help' lists them$/,
   );
   assert.throws(
-    () => findCommand(["lab", "upp"]),
+    () => allCommands.find(["lab", "upp"]),
     /unknown lab command "upp": did you mean "up"\? expected one of: up, shell, env, status, down/,
   );
-  assert.equal(findCommand(["doctor"]).command.name, "doctor");
-  assert.equal(findCommand(["doctor", "encryption"]).command.name, "doctor encryption");
-  assert.equal(findCommand(["registry"]).command.name, "registry ls");
+  assert.equal(allCommands.find(["doctor"]).command.name, "doctor");
+  assert.equal(allCommands.find(["doctor", "encryption"]).command.name, "doctor encryption");
+  assert.equal(allCommands.find(["registry"]).command.name, "registry ls");
 });
 
 test("options that contradict or need each other are refused before anything runs", () => {
   const parse = (line: string) => {
-    const { command, rest } = findCommand(line.split(" "));
+    const { command, rest } = allCommands.find(line.split(" "));
     parseArguments(command, rest);
   };
   for (const [line, message] of [
@@ -127,7 +128,7 @@ test("harmless extra options only get a warning", () => {
     ["take-over --dry-run --back --finish", "--back is ignored with --dry-run", "--finish is ignored with --dry-run"],
     ["http enable --staging --ca production", "--staging is ignored with --ca"],
   ] as const) {
-    const { command, rest } = findCommand(line.split(" "));
+    const { command, rest } = allCommands.find(line.split(" "));
     const warnings: string[] = [];
     parseArguments(command, rest, (text) => warnings.push(text));
     assert.deepEqual(warnings, expected, line);
@@ -174,7 +175,7 @@ test("an earlier name is refused with the present one", () => {
     ["restore file", /weft restore is now weft host restore$/],
   ] as const) {
     const parse = () => {
-      const { command, rest } = findCommand(line.split(" "));
+      const { command, rest } = allCommands.find(line.split(" "));
       parseArguments(command, rest);
     };
     assert.throws(parse, message, line);
@@ -183,7 +184,7 @@ test("an earlier name is refused with the present one", () => {
 
 test("ages and intervals may be given in days", () => {
   for (const line of ["logs --since 2d", "volume restore data --at 2d", "backups enable --every 1d"]) {
-    const { command, rest } = findCommand(line.split(" "));
+    const { command, rest } = allCommands.find(line.split(" "));
     assert.doesNotThrow(() => parseArguments(command, rest), line);
   }
 });
@@ -198,7 +199,7 @@ test("every command that lists something has --json", () => {
 
 test("an option that takes one value warns if another one is lost", () => {
   const parse = (line: string, option: string) => {
-    const { command, rest } = findCommand(line.split(" "));
+    const { command, rest } = allCommands.find(line.split(" "));
     const warnings: string[] = [];
     return [parseArguments(command, rest, (text) => warnings.push(text)).value(option), ...warnings];
   };
@@ -216,7 +217,7 @@ test("an option that takes one value warns if another one is lost", () => {
 });
 
 test("the options of weft exec end where its command begins", () => {
-  const { command } = findCommand(["exec"]);
+  const { command } = allCommands.find(["exec"]);
   for (const line of ["-itu root db ls -t -- -h", "db -t --user root ls -t -- -h", "-t -u root db -- ls -t -- -h"]) {
     const { words, has, value } = parseArguments(command, line.split(" "));
     assert.deepEqual([words, has("tty"), value("user")], [["db", "ls", "-t", "--", "-h"], true, "root"], line);
@@ -234,13 +235,13 @@ test("a value that could mean two things is refused", () => {
     ["deploy --dry-run=", /--dry-run takes no value but true or false/],
     ["deploy --dry-run=maybe", /--dry-run takes no value but true or false/],
   ] as const) {
-    const { command, rest } = findCommand(line.split(" "));
+    const { command, rest } = allCommands.find(line.split(" "));
     assert.throws(() => parseArguments(command, rest), message, line);
   }
 });
 
 test("the last value of a switch counts", () => {
-  const { command } = findCommand(["deploy"]);
+  const { command } = allCommands.find(["deploy"]);
   assert.equal(parseArguments(command, ["--prune", "--prune=no"]).has("prune"), false);
   assert.equal(parseArguments(command, ["--prune=no", "--prune"]).has("prune"), true);
   assert.deepEqual(parseArguments(command, ["--", "--prune=no"]).words, ["--prune=no"]);
@@ -258,7 +259,7 @@ test("plurals and Docker's other verbs lead to their command", () => {
     ["registries remove example.com", "registry logout", "example.com"],
     ["ps ls", "ps", "ls"],
   ] as const) {
-    const found = findCommand(line.split(" "));
+    const found = allCommands.find(line.split(" "));
     assert.deepEqual([found.command.name, ...found.rest], [name, ...rest]);
   }
 });

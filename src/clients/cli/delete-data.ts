@@ -13,6 +13,7 @@ Settings, bind-mounted directories and your own files in the data root stay.`,
     json: { about: "print JSON", requires: ["dry-run"] },
     yes: { about: "do not ask for confirmation", short: "y" },
   },
+  needs: "host",
   example: "weft delete-data --dry-run",
   run: async ({ has }, signal) => {
     // These modules load kernel code, which help texts and the other commands must do without.

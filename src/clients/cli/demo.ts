@@ -1,8 +1,8 @@
-import type { Command } from "./command.ts";
+import { allNeeding } from "./command.ts";
 import { loadLab } from "./lab.ts";
 import { printLine } from "./output.ts";
 
-export const demoCommands: readonly Command[] = [
+export const demoCommands = allNeeding("host", [
   {
     name: "demo",
     summary: "Show an overlay network and a service on three hosts, all on this machine",
@@ -43,4 +43,4 @@ export const demoCommands: readonly Command[] = [
       return 0;
     },
   },
-];
+]);

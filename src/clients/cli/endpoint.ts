@@ -1,6 +1,5 @@
 import { existsSync, readFileSync } from "node:fs";
-import http, { type ClientRequest, type IncomingMessage, type RequestOptions } from "node:http";
-import https from "node:https";
+import type { Agent, AgentOptions, ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import querystring from "node:querystring";
@@ -9,6 +8,7 @@ import type { SecureContextOptions } from "node:tls";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
 import { installation } from "../../lib/base/installation.ts";
 import { pathExists } from "../../lib/base/missing.ts";
+import { http, loadHttps } from "../../lib/base/node-http.ts";
 import { quoteForShell, sshArguments } from "../../lib/base/ssh.ts";
 import { hostPaths, permittedSocket } from "../host/socket/mod.ts";
 import { DaemonConnections } from "../ssh/mod.ts";
@@ -30,7 +30,8 @@ export interface Endpoint {
 const dockerSocket = process.platform === "win32" ? "//./pipe/docker_engine" : "/var/run/docker.sock";
 
 /** All requests share these. An agent of its own would leave an idle connection open for each. */
-const [plainAgent, tlsAgent] = [new http.Agent({ keepAlive: true }), new https.Agent({ keepAlive: true })];
+const plainAgent = new http.Agent({ keepAlive: true });
+let tlsAgent: Agent | undefined;
 
 /**
  * Finds the daemon that the docker command would call. But on a host with a weftd it is that one, whatever the current
@@ -76,6 +77,8 @@ export function endpointAt({ address, source, tls, swarm }: DaemonAddress): Endp
   const name = `${url.hostname}:${port}`;
   if (tls === undefined) return plain(name, { host, port });
   const secure = { ...filesIn(tls), rejectUnauthorized: tls.isVerified };
+  const https = loadHttps();
+  tlsAgent ??= new https.Agent({ keepAlive: true });
   return {
     name,
     request: (options, onResponse) => https.request({ ...options, host, port, ...secure, agent: tlsAgent }, onResponse),
@@ -107,7 +110,7 @@ const failoverSeconds = 10;
 const sshEndpoints = new Map<string, Endpoint>();
 
 function sshEndpoint(name: string, connect: () => Duplex): Endpoint {
-  const agentOf = (limits: http.AgentOptions) =>
+  const agentOf = (limits: AgentOptions) =>
     Object.assign(new http.Agent({ keepAlive: true, ...limits }), { createConnection: connect });
   // Each connection may be a session, of which sshd allows few. Streams cannot wait for each other.
   const [calls, streams] = [agentOf({ maxSockets: 3 }), agentOf({ maxFreeSockets: 1 })];

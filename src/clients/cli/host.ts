@@ -1,5 +1,5 @@
 import { hostPaths } from "../host/socket/mod.ts";
-import type { Command } from "./command.ts";
+import { allNeeding } from "./command.ts";
 import { endpointOf } from "./endpoint.ts";
 import { formatStoppedRoutes } from "./http.ts";
 import { printLine } from "./output.ts";
@@ -15,7 +15,7 @@ const exitOfStatus = { answers: 0, silent: 1, stopped: 3 } as const;
 const loadHost = () => import("../host/mod.ts");
 
 /** The commands for the weftd on this host itself. */
-export const hostCommands: readonly Command[] = [
+export const hostCommands = allNeeding("host", [
   {
     name: "up",
     aliases: ["host up"],
@@ -116,7 +116,7 @@ export const hostCommands: readonly Command[] = [
       return 0;
     },
   },
-];
+]);
 
 /** A user whose commands go to a lab or a server needs no weftd here. */
 function adviceWithoutDaemon(): string {

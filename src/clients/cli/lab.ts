@@ -1,5 +1,5 @@
 import { EngineError } from "../../lib/base/errors.ts";
-import type { Command } from "./command.ts";
+import { allNeeding } from "./command.ts";
 import { print, printLine } from "./output.ts";
 
 /** The module loads kernel code, which help texts and the other commands must do without. */
@@ -9,7 +9,7 @@ export const loadLab = () => import("../lab/mod.ts");
  * The commands for labs: hosts in network namespaces of this machine, each with its own weftd. WEFT_LAB selects another
  * lab.
  */
-export const labCommands: readonly Command[] = [
+export const labCommands = allNeeding("host", [
   {
     name: "lab up",
     summary: "Start hosts in network namespaces on this machine, each with its own weftd",
@@ -93,7 +93,7 @@ export const labCommands: readonly Command[] = [
       return 0;
     },
   },
-];
+]);
 
 function wholeNumber(text: string): number {
   if (!/^\d{1,4}$/.test(text)) throw new EngineError("invalid", `"${text}" is not a whole number`);

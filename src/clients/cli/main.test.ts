@@ -45,3 +45,12 @@ test("an ignored option gets a warning, and the command does what it would witho
   );
   assert.equal(await readFile(file, "utf8"), "saved");
 });
+
+test("no command's start loads Node's fetch library, TLS or HTTP/2", () => {
+  const listModules = 'data:text/javascript,process.on("exit", () => console.log(process.moduleLoadList.join("\\n")))';
+  const env = { ...process.env, NODE_OPTIONS: "" };
+  // The overview loads all commands.
+  const output = execFileSync(process.execPath, ["--import", listModules, program, "help"], { encoding: "utf8", env });
+  assert.match(output, /^NativeModule http$/m);
+  assert.doesNotMatch(output, /^NativeModule (https|http2|.*undici)$/m);
+});

@@ -1,7 +1,8 @@
 // The lists of commands that `weft help` prints. Pure.
 import type { Installation } from "../../lib/base/installation.ts";
 import { type Command, columns } from "./command.ts";
-import { commands, sections, whyUnavailable } from "./commands.ts";
+import { whyUnavailable } from "./command-list.ts";
+import { commands, sections } from "./commands.ts";
 
 type Entry = Pick<Command, "name" | "summary">;
 

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { home } from "../../lib/base/installation.ts";
-import type { Command, ParsedArguments } from "./command.ts";
+import { allNeeding, type ParsedArguments } from "./command.ts";
 import { oneOf, wholeNumber } from "./option-values.ts";
 
 const seed = {
@@ -26,7 +26,7 @@ function switchesOf(given: ParsedArguments, ...names: readonly string[]): readon
 }
 
 /** Commands that run a script of this project. */
-export const scriptCommands: readonly Command[] = [
+export const scriptCommands = allNeeding("sources", [
   {
     name: "test",
     summary: "Run the checks, the unit tests and the most important integration tests",
@@ -228,7 +228,7 @@ export const scriptCommands: readonly Command[] = [
       return runScript(`tools/package/${given.has("container") ? "container" : "build"}.ts`, args);
     },
   },
-];
+]);
 
 /** Runs a script in its own process. `script` is relative to the project. */
 function runScript(script: string, args: readonly string[]): Promise<number> {

@@ -1,9 +1,9 @@
-import { Agent, request as httpRequest } from "node:http";
 import { systemClock } from "../../lib/base/clock.ts";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
 import { shell } from "../../lib/base/foreign-text.ts";
 import { home, installation, packageVersion } from "../../lib/base/installation.ts";
 import { familyOf, tryParseCidr } from "../../lib/base/ip.ts";
+import { http } from "../../lib/base/node-http.ts";
 import { findProgram } from "../../lib/base/programs.ts";
 import * as setup from "../setup/mod.ts";
 import type { Command, ParsedArguments } from "./command.ts";
@@ -206,10 +206,10 @@ async function openRemote(
   signal: AbortSignal,
 ): Promise<setup.Remote & setup.Ssh> {
   const ssh = await setup.openSsh(target, askPassword, signal);
-  const agent = Object.assign(new Agent({ keepAlive: true, maxSockets: 1 }), { createConnection: ssh.connect });
+  const agent = Object.assign(new http.Agent({ keepAlive: true, maxSockets: 1 }), { createConnection: ssh.connect });
   const endpoint: Endpoint = {
     name: target.url,
-    request: (options, onResponse) => httpRequest({ ...options, agent }, onResponse),
+    request: (options, onResponse) => http.request({ ...options, agent }, onResponse),
   };
   return {
     ...ssh,

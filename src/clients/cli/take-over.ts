@@ -22,6 +22,7 @@ export const takeOverCommand: Command = {
     back: { about: "roll back to Docker, keeping the latest files in containers and volumes", excludes: ["finish"] },
     finish: { about: "make Weft independent of Docker's directories; you cannot roll back afterwards" },
   },
+  needs: "host",
   example: "weft take-over --dry-run",
   run: async (given, signal) => {
     // This module is large, and other commands do not need it.

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parseArguments } from "./command.ts";
-import { findCommand } from "./commands.ts";
+import { allCommands } from "./commands.ts";
 
 for (const line of ["drain host2", "volume move data host2", "backups run", "http enable"]) {
   test(`weft ${line} --timeout ends the wait for a manager that does not finish`, async (t) => {
@@ -16,7 +16,7 @@ for (const line of ["drain host2", "volume move data host2", "backups run", "htt
     await once(server.listen(path), "listening");
     t.mock.property(process, "env", { ...process.env, DOCKER_HOST: `unix://${path}` });
 
-    const { command, rest } = findCommand(`${line} --timeout 0.1`.split(" "));
+    const { command, rest } = allCommands.find(`${line} --timeout 0.1`.split(" "));
     await assert.rejects(command.run(parseArguments(command, rest), t.signal), {
       message: new RegExp(`^weft ${command.name} has not finished within 100ms. Work that has begun continues: see `),
     });

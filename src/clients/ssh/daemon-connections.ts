@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import { addAbortListener } from "node:events";
-import { request } from "node:http";
-import { type ClientHttp2Session, constants } from "node:http2";
+import type { ClientHttp2Session } from "node:http2";
 import { openHttp2Session } from "../../lib/base/http2-guards.ts";
+import { http, loadHttp2 } from "../../lib/base/node-http.ts";
 import { multiplexHeaders, multiplexOptions, multiplexWindowBytes, pathOf } from "../../server/api/contract/mod.ts";
 import { ensureLogin, findSharing, type Sharing } from "./login.ts";
 import { PipeSocket, type Pipes, pipesOf } from "./pipe-socket.ts";
@@ -85,7 +85,7 @@ function upgrade(socket: PipeSocket, signal: AbortSignal): Promise<ClientHttp2Se
   return new Promise((resolve, reject) => {
     const headers = { ...multiplexHeaders, "content-length": 0 };
     const path = pathOf("POST /weft/connections", {});
-    const upgrading = request({ path, method: "POST", headers, signal, createConnection: () => socket });
+    const upgrading = http.request({ path, method: "POST", headers, signal, createConnection: () => socket });
     upgrading.on("error", reject).end();
 
     upgrading.on("response", () => {
@@ -109,7 +109,7 @@ function openStream(session: ClientHttp2Session): Pipes {
     close() {
       // A reset would discard what weftd has not read yet.
       const isComplete = stream.writableEnded && stream.readableEnded;
-      if (!isComplete) stream.close(constants.NGHTTP2_CANCEL);
+      if (!isComplete) stream.close(loadHttp2().constants.NGHTTP2_CANCEL);
       stream.resume();
     },
   };

@@ -2,11 +2,12 @@
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { addAbortListener, once } from "node:events";
-import { get, type IncomingMessage } from "node:http";
+import type { IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { parseJsonObject } from "../../lib/base/json.ts";
+import { http } from "../../lib/base/node-http.ts";
 import { controlArguments, socketDirectory } from "./login.ts";
 import { PipeSocket, type Pipes } from "./pipe-socket.ts";
 
@@ -75,7 +76,7 @@ function socketPipes(path: string): Pipes {
 
 async function readId(open: SessionOptions["openSession"]): Promise<unknown> {
   const signal = AbortSignal.timeout(timeoutMs);
-  const request = get({ path: "/info", signal, createConnection: () => new PipeSocket(open) });
+  const request = http.get({ path: "/info", signal, createConnection: () => new PipeSocket(open) });
   const [response] = await once(request, "response");
   return parseJsonObject(await text(response as IncomingMessage))["ID"];
 }

@@ -1,16 +1,11 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
-import {
-  createServer as createPlain,
-  type IncomingMessage,
-  type RequestListener,
-  type ServerResponse,
-} from "node:http";
-import { createServer as createTls } from "node:https";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { systemClock } from "../../lib/base/clock.ts";
 import { discardBody } from "../../lib/base/discard.ts";
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
+import { http, loadHttps } from "../../lib/base/node-http.ts";
 import { PendingConnections } from "../../lib/base/pending-connections.ts";
 import type { Daemon } from "./daemon.ts";
 import { type DetailRequest, type DetailSources, parseDetailPath, readDetail } from "./details.ts";
@@ -108,7 +103,9 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
     }
   };
   const server =
-    tls === undefined ? createPlain(answer) : createTls({ ...tls, minVersion: "TLSv1.2" }, answer as RequestListener);
+    tls === undefined
+      ? http.createServer(answer)
+      : loadHttps().createServer({ ...tls, minVersion: "TLSv1.2" }, answer as RequestListener);
   server.on("connection", (socket) => pendingConnections.add(socket));
   const port = await listen(server, options);
   const shown = host.includes(":") ? `[${host}]` : host;
@@ -124,7 +121,7 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
 }
 
 async function listen(
-  server: ReturnType<typeof createPlain>,
+  server: ReturnType<typeof http.createServer>,
   { host, port, isPortFree }: DashboardOptions,
 ): Promise<number> {
   const bind = (wanted: number) => once(server.listen(wanted, host), "listening");

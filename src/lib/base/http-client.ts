@@ -1,7 +1,8 @@
-import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
-import { request as httpsRequest, type RequestOptions } from "node:https";
+import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { RequestOptions } from "node:https";
 import { withSignal } from "./async.ts";
 import { type Clock, systemClock } from "./clock.ts";
+import { http, loadHttps } from "./node-http.ts";
 
 /** A time limit of ours has passed. Another attempt may succeed. */
 export class TimeoutError extends Error {}
@@ -57,7 +58,7 @@ export async function fetchText(request: HttpRequest & HttpLimits, signal: Abort
 export function fetchStream(request: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
   const { url, body, transport, ...options } = request;
   const response = new Promise<IncomingMessage>((resolve, reject) => {
-    const start = transport ?? (/^https:/i.test(String(url)) ? httpsRequest : httpRequest);
+    const start = transport ?? (/^https:/i.test(String(url)) ? loadHttps().request : http.request);
     start(String(url), { ...options, signal })
       .on("response", resolve)
       .on("error", reject)

@@ -1,19 +1,17 @@
 // Makes all HTTP/2 clients and servers. It keeps a session from ending the process, from ending over ordinary load, and
 // from leaving its socket behind.
-import {
-  type ClientHttp2Session,
-  connect,
-  createSecureServer,
-  createServer,
-  type Http2SecureServer,
-  type Http2Server,
-  type Http2Session,
-  type SecureClientSessionOptions,
-  type SecureServerOptions,
-  type ServerHttp2Session,
-  type ServerOptions,
+import type {
+  ClientHttp2Session,
+  Http2SecureServer,
+  Http2Server,
+  Http2Session,
+  SecureClientSessionOptions,
+  SecureServerOptions,
+  ServerHttp2Session,
+  ServerOptions,
 } from "node:http2";
 import type { Duplex } from "node:stream";
+import { loadHttp2 } from "./node-http.ts";
 
 const limits = {
   // Node ends a session with all its streams after 1,000 resets in a burst. But each cancelled call is a reset, and our
@@ -26,11 +24,13 @@ const limits = {
 
 /** Opens a session whose error cannot end the process. Each of its open streams gets that error too. */
 export function openHttp2Session(authority: string, options: SecureClientSessionOptions): ClientHttp2Session {
+  const { connect } = loadHttp2();
   return connect(authority, { ...limits, ...options }).on("error", () => {});
 }
 
 /** Makes the server for one open connection. Add its listeners, and then emit `connection` with the socket. */
 export function http2ServerFor(socket: Duplex, options: ServerOptions = {}): Http2Server {
+  const { createServer } = loadHttp2();
   return createServer({ ...limits, ...options })
     .on("session", (session) => closeAfterGoAway(session, socket))
     .on("sessionError", () => socket.destroy());
@@ -38,7 +38,7 @@ export function http2ServerFor(socket: Duplex, options: ServerOptions = {}): Htt
 
 /** Makes a server for a port. Its owner must call `limitStreams` for the sessions of clients that it does not know. */
 export function secureHttp2Server(options: SecureServerOptions): Http2SecureServer {
-  return createSecureServer({ ...limits, ...options });
+  return loadHttp2().createSecureServer({ ...limits, ...options });
 }
 
 const maxUntrustedStreams = 1000;

@@ -289,9 +289,11 @@ function formatIpv6(bytes: Uint8Array): IpAddress {
 }
 
 /** RFC 1918, RFC 6598 and RFC 4193. */
-const privateRanges = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"].map(parseCidr);
+/** Parsed at the first use, because compiling Node's pattern for IPv6 would delay the start of each command. */
+let privateRanges: readonly Cidr[] | undefined;
 
 export function isPrivate(address: IpAddress): boolean {
+  privateRanges ??= ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"].map(parseCidr);
   return privateRanges.some((range) => contains(range, address));
 }
 

@@ -76,8 +76,10 @@ function isSameAddress(one: string, other: string): boolean {
   return inNetwork(one, isIP(one) === 6 ? 128 : 32)(other);
 }
 
-const loopbacks = [inNetwork("127.0.0.0", 8), inNetwork("::1", 128)];
+/** Made at the first use, because compiling Node's pattern for IPv6 would delay the start of each command. */
+let loopbacks: readonly ((address: string) => boolean)[] | undefined;
 
 export function isLoopback(address: string): boolean {
+  loopbacks ??= [inNetwork("127.0.0.0", 8), inNetwork("::1", 128)];
   return loopbacks.some((contains) => contains(address));
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { type Command, type Option, parseArguments } from "../../../../src/clients/cli/command.ts";
-import { findCommand } from "../../../../src/clients/cli/commands.ts";
+import { allCommands } from "../../../../src/clients/cli/commands.ts";
 import { messageOf } from "../../../../src/lib/base/errors.ts";
 import type { Label } from "../../../../src/lib/base/labels/model.ts";
 import { labelTable } from "../../../../src/lib/base/labels/table.ts";
@@ -97,7 +97,7 @@ test("each command line of the release's help leads to its command, and is accep
 
     for (const line of lines) {
       const error = errorOf(() => {
-        const { command, rest } = findCommand([...before.name.split(" "), ...line]);
+        const { command, rest } = allCommands.find([...before.name.split(" "), ...line]);
         assert.ok([command.name, ...(command.aliases ?? [])].includes(before.name), `it runs weft ${command.name}`);
         parseArguments(command, rest, () => {});
       });
@@ -111,7 +111,7 @@ test("each command line of the release's help leads to its command, and is accep
 test("each other name of the release's commands leads to the same command", () => {
   const aliases = released.commands.flatMap(({ name, aliases = [] }) => aliases.map((alias) => ({ name, alias })));
   assert.ok(aliases.length > 0);
-  for (const { name, alias } of aliases) assert.equal(findCommand(alias.split(" ")).command.name, name);
+  for (const { name, alias } of aliases) assert.equal(allCommands.find(alias.split(" ")).command.name, name);
 });
 
 test("each command in the release's guides works", async () => {
