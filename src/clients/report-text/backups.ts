@@ -41,14 +41,18 @@ export function backupErrors(backups: SwarmBackupsStatus): readonly string[] {
 export function unsavedLines({ locations = [], missingNodes = [] }: SwarmBackupsStatus): readonly string[] {
   const lines = locations
     .filter(({ kind }) => kind !== "kept volume")
-    .map((one) => `${one.state}: ${describeData(one)}${one.nodes.length > 0 ? `, on ${one.nodes.join(", ")}` : ""}`);
+    .map((location) => {
+      const where = location.nodes.length > 0 ? `, on ${location.nodes.join(", ")}` : "";
+      return `${location.state}: ${describeData(location)}${where}`;
+    });
   lines.push(...describeMissingNodes(missingNodes));
   if (locations.some(isUnsaved)) lines.push("For the steps that save such data, run: weft doctor");
   return lines;
 }
 
 export function backupSettings({ mode, repository, intervalMs, keepDays }: SwarmBackupsStatus): readonly string[] {
-  const where = `Repository: ${repository ?? "unknown, because its secret was removed: run weft backups enable REPOSITORY --password-file FILE"}`;
+  const unknown = "unknown, because its secret was removed: run weft backups enable REPOSITORY --password-file FILE";
+  const where = `Repository: ${repository ?? unknown}`;
   if (mode === "held") return [where, resumeAdvice];
   if (mode === "off")
     return [where, "Backups are off. Snapshots stay, and can be restored. To resume, run: weft backups enable"];

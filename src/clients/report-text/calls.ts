@@ -87,7 +87,8 @@ function rowsOfCaller(calls: readonly MeasuredCalls[]): readonly CallRow[] {
   );
   if (scanned.length <= maxUnopenedRows) return calls.map(rowOf);
 
-  return [...[...new Set(calls).difference(new Set(scanned))].map(rowOf), ...sumOfScan(scanned)];
+  const others = [...new Set(calls).difference(new Set(scanned))];
+  return [...others.map(rowOf), ...sumOfScan(scanned)];
 }
 
 function rowOf(call: MeasuredCalls): CallRow {
@@ -102,8 +103,10 @@ function sumOfScan(calls: readonly MeasuredCalls[]): readonly CallRow[] {
   const totals = Object.fromEntries(addedFields.map((field) => [field, total(field)]));
   const known = calls.filter(({ port }) => port !== 0).map(rowOf);
   const oneOrMany = (texts: readonly string[]) => (new Set(texts).size === 1 ? (texts[0] ?? "") : "many");
-  const [to, port] = [oneOrMany(known.map((row) => row.to)), oneOrMany(known.map((row) => row.port))];
-  return [{ ...first, ...totals, to, callee: known.find((row) => row.to === to)?.callee, port }];
+  const to = oneOrMany(known.map((row) => row.to));
+  const port = oneOrMany(known.map((row) => row.port));
+  const callee = known.find((row) => row.to === to)?.callee;
+  return [{ ...first, ...totals, to, callee, port }];
 }
 
 export function endText({ kind, name, replica, node }: MeasuredCalls["from"]): string {

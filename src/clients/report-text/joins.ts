@@ -3,8 +3,12 @@ import type { NetworkJoins } from "../../server/api/mod.ts";
 
 export function describeJoins(joins: NetworkJoins | undefined): readonly string[] {
   if (joins === undefined) return [];
-  const ofHosts = `The nodes' hosts have joined. They find a service or container as NAME.${joins.domain}.`;
-  return [...(joins.connectsHost ? [ofHosts] : []), ...(joins.lan.length > 0 ? describeLan(joins) : [])];
+  const lines: string[] = [];
+  if (joins.connectsHost) {
+    lines.push(`The nodes' hosts have joined. They find a service or container as NAME.${joins.domain}.`);
+  }
+  if (joins.lan.length > 0) lines.push(...describeLan(joins));
+  return lines;
 }
 
 function describeLan({ lan, domain, routes, nextHops, nameServer }: NetworkJoins): readonly string[] {

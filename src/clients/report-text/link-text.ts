@@ -43,7 +43,9 @@ export function lastHourLoss({ history }: Pick<HostLink, "history">): string {
 /** All known values of a link as a text that only wraps between them. Pure. */
 export function linkSummary(link: HostLink): string {
   const { path, encryption, roundTrip, mtu, traffic, loss } = linkText(link);
-  return [link.state === "lossy" ? `${loss} lost` : "", path, encryption, roundTrip, mtu && `MTU ${mtu}`, traffic]
+  const lost = link.state === "lossy" ? `${loss} lost` : "";
+  const size = mtu === "" ? "" : `MTU ${mtu}`;
+  return [lost, path, encryption, roundTrip, size, traffic]
     .filter((part) => part !== "")
     .map((part) => part.replaceAll(" ", "\u00a0"))
     .join(" · ");

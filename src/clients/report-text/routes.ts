@@ -43,11 +43,11 @@ export function routingRemarks(status: HttpStatus): readonly string[] {
       ({ route }) =>
         `${route} answers 403 to plain HTTP, because it has a password and no certificate yet. To ask for it unencrypted, set weft.http.plain=true`,
     );
-  const errors = routes.flatMap(({ route, service, fault, lastMinute }) =>
-    fault === "" && lastMinute !== undefined && lastMinute.failed > 0
-      ? `${route}: ${describeFailedRequests(lastMinute)}. See why with: ${shell`docker service logs --tail 50 ${service}`}`
-      : [],
-  );
+  const errors = routes.flatMap(({ route, service, fault, lastMinute }) => {
+    if (fault !== "" || lastMinute === undefined || lastMinute.failed === 0) return [];
+    const showLog = shell`docker service logs --tail 50 ${service}`;
+    return `${route}: ${describeFailedRequests(lastMinute)}. See why with: ${showLog}`;
+  });
   const unchecked = describeMissingNodes(status.missingNodes ?? []);
   return [
     ...errors,

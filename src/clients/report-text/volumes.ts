@@ -26,15 +26,19 @@ export function volumeBackupOf({ backup }: Pick<VolumeStatus, "backup">, nowMs: 
 
 /** The lines below the table. */
 export function volumeNotes(statuses: readonly VolumeStatus[]): readonly string[] {
-  const notes = statuses.flatMap(({ name, service, reason, move, isOrphaned, supersededCopies = [] }) => [
-    ...(isOrphaned
-      ? [`${name} has lost its service: it gets no backups, and a prune deletes it; see weft doctor`]
-      : []),
-    ...supersededCopies.map((copy) => describeSuperseded(name, copy)),
-    ...(reason === "" ? [] : [`${service}: ${reason}`]),
-    ...(move && (move.phase !== "moved" || move.error !== "") ? [describeMove(move)] : []),
-  ]);
-  return [...new Set(notes)];
+  return [...new Set(statuses.flatMap(notesOf))];
+}
+
+function notesOf({ name, service, reason, move, isOrphaned, supersededCopies = [] }: VolumeStatus): readonly string[] {
+  const notes: string[] = [];
+  if (isOrphaned)
+    notes.push(`${name} has lost its service: it gets no backups, and a prune deletes it; see weft doctor`);
+  for (const copy of supersededCopies) notes.push(describeSuperseded(name, copy));
+  if (reason !== "") notes.push(`${service}: ${reason}`);
+
+  const hasMoved = move?.phase === "moved" && move.error === "";
+  if (move && !hasMoved) notes.push(describeMove(move));
+  return notes;
 }
 
 export function describeSuperseded(
@@ -47,9 +51,11 @@ export function describeSuperseded(
 }
 
 export function describeMove({ volumes, from, to, phase, error, oldCopies }: VolumeMove): string {
-  const what = `${volumes.join(", ")} from ${from}${to === null ? "" : ` to ${to}`}`;
+  const destination = to === null ? "" : ` to ${to}`;
+  const what = `${volumes.join(", ")} from ${from}${destination}`;
   if (phase === "failed") return `cannot move ${what}: ${error}`;
   if (phase !== "moved") return `moving ${what}`;
   if (error !== "") return `moved ${what}, but the old copy is not set aside yet: ${error}`;
-  return `moved ${what}${oldCopies.length === 0 ? "" : `\n${from} keeps the old files as ${oldCopies.join(", ")}`}`;
+  if (oldCopies.length === 0) return `moved ${what}`;
+  return `moved ${what}\n${from} keeps the old files as ${oldCopies.join(", ")}`;
 }
