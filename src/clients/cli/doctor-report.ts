@@ -12,10 +12,19 @@ import { describePartialCheck, findingTitle } from "../report-text/mod.ts";
 
 /** The output of `weft doctor`. Pure. */
 export function formatReport(report: DoctorReport, isAll: boolean): string {
+  return formatFindings(report.findings) + formatSummary(report, isAll);
+}
+
+export function formatFindings(findings: readonly Finding[]): string {
+  return textOf(findings.flatMap(formatFinding));
+}
+
+/** The part of a report that follows its findings. */
+export function formatSummary(report: DoctorReport, isAll: boolean): string {
   const { node, tookMs, findings, notes = [], checks, nodes = [] } = report;
   const passed = checks.filter(({ outcome }) => outcome !== "untested").length;
   const unexamined = nodes.filter(({ state }) => state !== "examined");
-  const lines = [...findings.flatMap(formatFinding), ...formatNotes(notes, isAll)];
+  const lines = [...formatNotes(notes, isAll)];
 
   if (findings.length === 0) {
     const [partial, apart] = [describePartialCheck(report), apartFromNotes(notes.length)];
@@ -59,7 +68,11 @@ export function formatNetworkReport(report: NetworkDoctorReport, isAll: boolean)
 
 function withChecks(lines: readonly string[], checks: readonly Check[], isAll: boolean): string {
   const shown = checks.filter(({ outcome }) => isAll || outcome === "untested").map(formatCheck);
-  return `${[...lines, ...(shown.length > 0 ? ["", ...shown] : [])].join("\n")}\n`;
+  return textOf(shown.length > 0 ? [...lines, "", ...shown] : lines);
+}
+
+function textOf(lines: readonly string[]): string {
+  return lines.map((line) => `${line}\n`).join("");
 }
 
 /** The output of `weft doctor A B`. Pure. */

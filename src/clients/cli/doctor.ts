@@ -1,7 +1,8 @@
 import { hasCode } from "../../lib/base/errors.ts";
 import { allVisible } from "../../lib/base/foreign-text.ts";
-import type { Finding } from "../../server/api/mod.ts";
-import type { Command } from "./command.ts";
+import type { DoctorReport, Finding } from "../../server/api/mod.ts";
+import type { Command, ParsedArguments } from "./command.ts";
+import { printEarly } from "./doctor-early.ts";
 import { formatEncryption } from "./doctor-encryption.ts";
 import { formatLinks } from "./doctor-links.ts";
 import { formatNetworkReport, formatPath, formatReport, formatService } from "./doctor-report.ts";
@@ -9,6 +10,7 @@ import { examineStart } from "./doctor-start.ts";
 import { portNumber } from "./option-values.ts";
 import { print } from "./output.ts";
 import { withProjectNames } from "./project-names.ts";
+import { isWatched } from "./status-line.ts";
 import { callWeft } from "./weft-api.ts";
 
 const requested = "Connects to DOCKER_HOST, or to the local weftd. The exit status is 1 if it finds a problem.";
@@ -80,10 +82,7 @@ The exit status is 2 if it found no problem, but a node did not respond, or it c
         print(formatPath(allVisible(report), has("all")), report, has("json"));
         return exitStatus(report.findings, { isComplete: report.untried === null });
       }
-      const report = has("production")
-        ? await callWeft("GET /weft/doctor/production", {}, signal)
-        : await callWeft("GET /weft/doctor", { query: { allNodes: !has("local") }, timeoutMs }, signal);
-      print(formatReport(allVisible(report), has("all")), report, has("json"));
+      const report = await examineAll(has, signal);
       // A node that can never be asked must not fail the scripts of a working swarm.
       return exitStatus(report.findings, { isComplete: !report.nodes?.some(({ state }) => state === "silent") });
     },
@@ -105,6 +104,26 @@ The exit status is 2 if it found no problem, but a node did not respond, or it c
     },
   },
 ];
+
+/** Prints the report on the swarm or this host, and returns it. */
+async function examineAll(has: ParsedArguments["has"], signal: AbortSignal): Promise<DoctorReport> {
+  const allNodes = !has("local");
+  if (isWatched() && !has("json") && !has("production")) {
+    return await printEarly({
+      // The check of calls covers all nodes by itself.
+      examineCalls: (check) => callWeft("GET /weft/doctor", { query: { check: [check] }, timeoutMs }, signal),
+      examineKnown: () => callWeft("GET /weft/doctor", { query: { allNodes, measure: false }, timeoutMs }, signal),
+      terminal: process.stdout,
+      isAll: has("all"),
+    });
+  }
+
+  const report = has("production")
+    ? await callWeft("GET /weft/doctor/production", {}, signal)
+    : await callWeft("GET /weft/doctor", { query: { allNodes }, timeoutMs }, signal);
+  print(formatReport(allVisible(report), has("all")), report, has("json"));
+  return report;
+}
 
 /** Examines the service of that name, or else the network. */
 async function examineOne(

@@ -16,6 +16,9 @@ export const psCommand: Command = {
   options: { json: { about: "print JSON" } },
   example: "weft ps shop",
   run: async ({ words, has }, signal) => {
+    const failures = readFailures(signal);
+    // It is awaited below, unless the tasks cannot be listed.
+    failures.catch(() => {});
     const report = await withProjectNames(
       words,
       ([name]) => callWeft("GET /weft/tasks", { query: { name, usage: true } }, signal),
@@ -26,16 +29,18 @@ export const psCommand: Command = {
     for (const line of describeMissingNodes(report.missingNodes)) warn(line);
     for (const name of new Set(report.tasks.filter(keepsFailing).map(({ service }) => service)))
       warn(`tasks of ${name} have failed repeatedly: see '${shell`docker service logs --tail 50 ${name}`}'`);
-    for (const { what, code } of await readFailures(report.tasks, signal)) warn(`${what} [${code}]: see weft doctor`);
+    for (const finding of await failures) {
+      const isAboutTasks = report.tasks.some(({ service }) => concerns(finding, service));
+      if (isAboutTasks) warn(`${finding.what} [${finding.code}]: see weft doctor`);
+    }
     return 0;
   },
 };
 
-/** The doctor's findings about these tasks' calls, routes and lookups. A task's own state shows none of it. */
-async function readFailures(tasks: readonly ListedTask[], signal: AbortSignal): Promise<readonly Finding[]> {
+/** The doctor's findings about calls, routes and lookups. A task's own state shows none of it. */
+async function readFailures(signal: AbortSignal): Promise<readonly Finding[]> {
   const query = { check: ["calls", "HTTP routes", "failed-lookups"], measure: false };
-  const { findings } = allVisible(await callWeft("GET /weft/doctor", { query }, signal));
-  return findings.filter((finding) => tasks.some(({ service }) => concerns(finding, service)));
+  return allVisible(await callWeft("GET /weft/doctor", { query }, signal)).findings;
 }
 
 function rowOf(task: ListedTask): readonly string[] {

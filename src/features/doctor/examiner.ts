@@ -2,6 +2,8 @@
 
 import type { Instant } from "../../lib/base/clock.ts";
 import { nameOfNode } from "../../swarm/shared/mod.ts";
+import { hostChecks } from "./host/checks.ts";
+import { clusterStoreCheck } from "./host/cluster-store.ts";
 import type { HostReadings } from "./host/readings.ts";
 import type { HostSampler } from "./host/sampler.ts";
 import type { LinkSources } from "./links/examine.ts";
@@ -46,18 +48,27 @@ export class Examiner {
   /** This host, and on a manager the swarm's records. */
   async examineHost(request: HostRequest, signal: AbortSignal): Promise<Results> {
     const { only } = request;
-    const [samples, ofLinks, ofRecords] = await Promise.all([
-      this.#sources.sampler.thoroughly({ isWanted: wantedBy(only), asksNodes: true }, signal),
+    const parts = await Promise.all([
+      this.#examineOwn({ only, asksNodes: true }, signal),
       this.#examineStoreLinks(only, signal),
       this.examineRecords(request, signal),
     ]);
-    return combine([diagnoseHost(samples, only), ofLinks, ofRecords]);
+    return combine(parts);
   }
 
   /** This host's part of a manager's report on all nodes. */
   async examineAsNode(only: readonly string[], signal: AbortSignal): Promise<Results> {
-    const samples = await this.#sources.sampler.thoroughly({ isWanted: wantedBy(only), asksNodes: false }, signal);
-    return diagnoseHost(samples, only);
+    return await this.#examineOwn({ only, asksNodes: false }, signal);
+  }
+
+  /** Reading the host can take over a second, so it is left out if only checks of the swarm are wanted. */
+  async #examineOwn(
+    { only, asksNodes }: { readonly only: readonly string[]; readonly asksNodes: boolean },
+    signal: AbortSignal,
+  ): Promise<Results> {
+    const isWanted = wantedBy(only);
+    if (![...hostChecks, clusterStoreCheck].some(isWanted)) return combine([]);
+    return diagnoseHost(await this.#sources.sampler.thoroughly({ isWanted, asksNodes }, signal), only);
   }
 
   async examineSwarm(request: SwarmRequest, signal: AbortSignal): Promise<Results> {

@@ -1,14 +1,37 @@
-import { type ContainerRecord, type ContainerStatistics, ratesBetween } from "../../../../core/engine/mod.ts";
+import {
+  type ContainerRecord,
+  type ContainerStatistics,
+  type Meters,
+  ratesBetween,
+} from "../../../../core/engine/mod.ts";
 import { getOwn } from "../../../../lib/base/records.ts";
 import type { TaskUsage } from "../../contract/mod.ts";
 import type { ApiModules } from "../../modules.ts";
 
-type Modules = Pick<ApiModules, "containers" | "clock">;
+interface Modules {
+  readonly containers: Pick<ApiModules["containers"], "list"> & {
+    readonly usage: Pick<ApiModules["containers"]["usage"], "statistics" | "meters">;
+  };
+  readonly clock: Pick<ApiModules["clock"], "sleep" | "wall">;
+}
+
 export type MeasuredTask = TaskUsage & { readonly taskId: string };
 
-const periodMs = 500;
+interface Sample {
+  /** By the containers' ids. Those that do not run are left out. */
+  readonly statistics: ReadonlyMap<string, ContainerStatistics>;
+  readonly meters: Meters;
+}
 
-/** Measures those of the tasks that run on this node, as `docker stats` does. */
+/** A rate needs this long, because CPU limits and queues release their work in bursts. */
+const periodMs = 500;
+/** One period of a CPU limit, which is enough to see that nothing happens. */
+const idlePeriodMs = 100;
+const idleCpuPercent = 1;
+/** About one small packet in the whole period. */
+const idleBytesPerSecond = 200;
+
+/** Measures those of the tasks that run on this node, as `docker stats` does. It ends early if all of them are idle. */
 export async function measureTasks(
   modules: Modules,
   taskIds: readonly string[],
@@ -16,14 +39,34 @@ export async function measureTasks(
 ): Promise<readonly MeasuredTask[]> {
   const wanted = new Set(taskIds);
   const records = modules.containers.list().filter(({ spec }) => spec.task !== undefined && wanted.has(spec.task.id));
-  const ids = new Set(records.map(({ id }) => id));
-  const readAll = () => Promise.all([sample(modules, records), modules.containers.usage.meters(ids)]);
-  const [first, firstMeters] = await readAll();
-  await modules.clock.sleep(periodMs, signal);
-  const [second, secondMeters] = await readAll();
-  const allRates = ratesBetween(firstMeters, secondMeters);
+  const first = await takeSample(modules, records);
+
+  await modules.clock.sleep(idlePeriodMs, signal);
+  const second = await takeSample(modules, records);
+  const early = usageBetween(records, first, second);
+  const nowMs = modules.clock.wall().getTime();
+  const isUsuallyIdle = records.every((record) => isIdleOnAverage(record, second, nowMs));
+  if (isUsuallyIdle && early.every(isIdle) && !wasThrottled(first, second)) return early;
+
+  await modules.clock.sleep(periodMs - idlePeriodMs, signal);
+  return usageBetween(records, first, await takeSample(modules, records));
+}
+
+async function takeSample({ containers }: Modules, records: readonly ContainerRecord[]): Promise<Sample> {
+  const meters = await containers.usage.meters(new Set(records.map(({ id }) => id)));
+  const statistics = new Map<string, ContainerStatistics>();
+  for (const { id } of records) {
+    // A container may end or be removed meanwhile.
+    const found = await containers.usage.statistics(id).catch(() => undefined);
+    if (found !== undefined) statistics.set(id, found);
+  }
+  return { statistics, meters };
+}
+
+function usageBetween(records: readonly ContainerRecord[], first: Sample, last: Sample): readonly MeasuredTask[] {
+  const allRates = ratesBetween(first.meters, last.meters);
   return records.flatMap(({ id, spec, health }) => {
-    const [before, now] = [first.get(id), second.get(id)];
+    const [before, now] = [first.statistics.get(id), last.statistics.get(id)];
     if (before === undefined || now === undefined) return [];
     const { cpu, memory } = now;
     const rates = allRates.get(id);
@@ -40,9 +83,25 @@ export async function measureTasks(
   });
 }
 
-async function sample({ containers }: Modules, records: readonly ContainerRecord[]) {
-  const samples = new Map<string, ContainerStatistics | undefined>();
-  // A container may end or be removed meanwhile.
-  for (const { id } of records) samples.set(id, await containers.usage.statistics(id).catch(() => undefined));
-  return samples;
+/** A task with a bandwidth limit never counts, because a low limit leaves long pauses between packets. */
+function isIdle({ cpuPercent, rates }: MeasuredTask): boolean {
+  const directions = rates === undefined ? [] : [rates.sent, rates.received];
+  const isSilent = directions.every((rate) => rate.bitsPerSecond === 0 && rate.limitBitsPerSecond === undefined);
+  return isSilent && cpuPercent < idleCpuPercent;
+}
+
+/** A task that works in bursts may have been between two of them. Its totals since its start show that. */
+function isIdleOnAverage({ id, state }: ContainerRecord, sample: Sample, nowMs: number): boolean {
+  if (state.kind !== "running") return true;
+  const ageMs = nowMs - Date.parse(state.startedAt);
+  const cpuMs = (sample.statistics.get(id)?.cpu.totalNs ?? 0) / 1e6;
+  const bytes = sample.meters.containers.get(id)?.bytes ?? { in: 0, out: 0 };
+  return cpuMs < (ageMs * idleCpuPercent) / 100 && bytes.in + bytes.out < (ageMs * idleBytesPerSecond) / 1000;
+}
+
+/** A task that has exceeded its CPU limit may not run for several periods, although it has work. */
+function wasThrottled(first: Sample, last: Sample): boolean {
+  return last.statistics
+    .entries()
+    .some(([id, { cpu }]) => cpu.throttledPeriods !== first.statistics.get(id)?.cpu.throttledPeriods);
 }
