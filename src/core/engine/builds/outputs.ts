@@ -3,29 +3,27 @@ import { mkdir, mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import * as z from "zod";
+import { KeyedMutex } from "../../../lib/base/async.ts";
 import { hasCode } from "../../../lib/base/errors.ts";
 import { builderArgument, formatImageSource } from "../../../lib/base/image-source.ts";
 import type { Images, IndexMember, Progress } from "../engine.ts";
 import {
   type BuiltImage,
-  type BuiltLayer,
   canonicalString,
   digestOf,
   hostPlatform,
   parseReference,
-  readOnlyMounts,
   withDefaultTag,
 } from "../images/mod.ts";
 import { cacheField } from "./cache-images.ts";
 import { type BuildListener, during, internalTask, transfersOf } from "./events.ts";
 import type { FilesThreads } from "./files/threads.ts";
-import type { Tree } from "./files/tree.ts";
 import { type ImageContents, imageDocument, sourceDateEpoch } from "./image.ts";
+import { builtLayerOf, findChanges, mountsToCompare, type RunTask, type StageLayer } from "./layer-archives.ts";
 import type { Plan } from "./plan/plan.ts";
 import type { BuildRequest, CacheExport, FilesOutput } from "./request.ts";
-import { shortNames } from "./short-names.ts";
 import type { BuiltStage, HistoryLine, StageFiles } from "./stages.ts";
-import { archiveVersion, type DoneStep, hashOf, type StepStore } from "./step-store.ts";
+import { archiveVersion, hashOf, type StepStore } from "./step-store.ts";
 import { TemporaryImages } from "./temporary-images.ts";
 
 /** The last progress of a push, as Docker's clients read it. */
@@ -121,13 +119,10 @@ export class Outputs {
     work: string,
     signal: AbortSignal,
   ): Promise<string> {
-    const layers = image.layers.map(
-      ({ step, layer, lower }): BuiltLayer => ({
-        archive: step?.archive,
-        compared: async () => this.#compare({ layers: [layer], lower: await lower() }, work, signal),
-        fill: async (to) => (await this.#deps.threads.run({ kind: "link", from: layer, to }, signal)) !== "",
-      }),
-    );
+    // Tasks that wait for a thread would start another one, which takes 25 MB.
+    const turns = new KeyedMutex();
+    const run: RunTask = (task) => turns.run("", () => this.#deps.threads.run(task, signal));
+    const layers = image.layers.map((layer) => builtLayerOf(layer, work, run));
     const { id, archives } = await this.#deps.images.addLayers({ ...image, layers }, signal);
     for (const [at, { step }] of image.layers.entries()) {
       const archive = archives[at];
@@ -199,19 +194,6 @@ export class Outputs {
     return path;
   }
 
-  /**
-   * Gives containerd only the layers to compare, and what they delete. Comparing all files of the image takes much
-   * longer, and misses a file that was replaced by one of the same size and time.
-   */
-  async #compare({ layers, lower }: Record<"layers" | "lower", Tree>, work: string, signal: AbortSignal) {
-    const own = await mkdtemp(join(work, "compared-"));
-    const place = join(own, "deleted");
-    const deleted = await this.#deps.threads.run({ kind: "deleted", layers, lower, place }, signal);
-    const left = deleted === "" ? [] : [deleted];
-    const right = await shortNames([...layers, ...left], join(own, "layers"));
-    return { left: readOnlyMounts(left), right: readOnlyMounts(right) };
-  }
-
   /** Makes one layer of all new ones. */
   async #squash(
     { target, work, parent }: Pick<BuiltOutput, "target" | "work"> & Pick<BuiltImage, "parent">,
@@ -220,14 +202,15 @@ export class Outputs {
   ): Promise<string> {
     const { base, layers, tree } = target.files;
     const all = await tree();
-    const compared = () =>
-      this.#compare({ layers: all.slice(0, layers.length), lower: all.slice(layers.length) }, work, signal);
+    const [added, lower] = [all.slice(0, layers.length), all.slice(layers.length)];
+    const run: RunTask = (task) => this.#deps.threads.run(task, signal);
+    const compared = async () => mountsToCompare(await findChanges({ layers: added, lower }, work, run));
     const created = parts.history.findLast((line) => line.created !== undefined)?.created;
     const emptied = parts.history.map((line): HistoryLine => ({ ...line, empty_layer: true }));
     const merged = { ...(created === undefined ? {} : { created }), created_by: "", comment: "merge of all layers" };
     const configure = (diffIds: readonly string[]) =>
       imageDocument({ ...parts, history: [...emptied, merged], diffIds });
-    const whole = { compared, archive: undefined, fill: undefined };
+    const whole = { compared, pack: undefined, archive: undefined, fill: undefined };
     return (await this.#deps.images.addLayers({ base, parent, layers: [whole], configure }, signal)).id;
   }
 
@@ -257,13 +240,6 @@ function pushing<T>(
     const options = { progress: transfersOf(task, report), ...(auth === undefined ? {} : { auth }) };
     return await push(canonicalString(reference), options);
   });
-}
-
-/** A layer of a stage, and those below it. */
-interface StageLayer {
-  readonly step?: DoneStep;
-  readonly layer: string;
-  readonly lower: () => Promise<Tree>;
 }
 
 function layersOf({ layers, tree }: StageFiles): readonly Required<StageLayer>[] {

@@ -16,25 +16,40 @@ const hiddenXattrs = /^(trusted\.overlay\.|user\.overlay\.|security\.(selinux|ap
  * because the thread may have another root. Files that change meanwhile are packed as found.
  */
 export function pack(path: string, name: string, sink: Sink): void {
-  new Packer(sink).pack(path, name);
+  new Packer(sink, xattrsOf).pack(path, name);
   sink(tarEnd);
 }
 
 /** Packs only the directory's content. The names are relative to the directory. */
 export function packContents(path: string, sink: Sink): void {
-  const packer = new Packer(sink);
-  for (const child of readDirectory(path)) packer.pack(path === "/" ? `/${child}` : `${path}/${child}`, child);
+  new Packer(sink, xattrsOf).packContents(path);
   sink(tarEnd);
 }
 
+/** The same for an image's layer. compat: capabilities are the only attribute that Docker and containerd put into one. */
+export function packLayerContents(path: string, sink: Sink): void {
+  // Otherwise a layer that has gone would be taken for an empty one.
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) throw new Error(`the layer ${path} has disappeared`);
+  new Packer(sink, capabilitiesOf).packContents(path);
+  sink(tarEnd);
+}
+
+type ReadXattrs = (path: string) => ReadonlyMap<string, Uint8Array>;
+
 class Packer {
   readonly #sink: Sink;
+  readonly #readXattrs: ReadXattrs;
   readonly #buffer = Buffer.allocUnsafe(chunkBytes);
   /** The first name of each file that has several names, by device and inode. */
   readonly #linked = new Map<string, string>();
 
-  constructor(sink: Sink) {
+  constructor(sink: Sink, readXattrs: ReadXattrs) {
     this.#sink = sink;
+    this.#readXattrs = readXattrs;
+  }
+
+  packContents(path: string): void {
+    for (const child of readDirectory(path)) this.pack(path === "/" ? `/${child}` : `${path}/${child}`, child);
   }
 
   pack(path: string, name: string): void {
@@ -63,7 +78,7 @@ class Packer {
       mtimeSeconds: Math.floor(stat.mtimeMs / 1000),
       linkName: kind === "symlink" ? (linkAt(path) ?? "") : linkName,
       device: isDevice ? { major: majorOf(stat.rdev), minor: minorOf(stat.rdev) } : { major: 0, minor: 0 },
-      xattrs: kind === "link" ? new Map() : xattrsOf(path),
+      xattrs: kind === "link" ? new Map() : this.#readXattrs(path),
     };
     this.#sink(encodeEntry(entry));
   }
@@ -136,6 +151,14 @@ export function xattrsOf(path: string): ReadonlyMap<string, Uint8Array> {
     if (value !== undefined) xattrs.set(name, value);
   }
   return xattrs;
+}
+
+function capabilitiesOf(path: string): ReadonlyMap<string, Uint8Array> {
+  return new Map(
+    xattrsOf(path)
+      .entries()
+      .filter(([name]) => name === "security.capability"),
+  );
 }
 
 /** Combines the two parts of the number as the kernel and glibc do. */

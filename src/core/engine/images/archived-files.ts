@@ -7,8 +7,9 @@ import type { Random } from "../../../lib/base/random.ts";
 import type { LoadOptions } from "../engine.ts";
 import { type ArchiveEntry, detectCompression, peek, readArchive } from "./archive.ts";
 import { DocumentError, digestOf, maxManifestBytes, mediaTypes, parseJson } from "./codec.ts";
-import { findBlob, openBlob, type Stored, streamBlob } from "./content.ts";
+import { findBlob, type Stored, streamBlob } from "./content.ts";
 import type { Leased } from "./lease.ts";
+import { openNewBlob } from "./new-blob.ts";
 
 export interface ReadDeps extends Pick<LoadOptions, "skipsStoredBlobs"> {
   readonly clock: Clock;
@@ -130,9 +131,8 @@ async function readIntoMemory(entry: ArchiveEntry): Promise<ArchivedFile> {
 
 async function store(deps: ReadDeps, leased: Leased, entry: ArchiveEntry, signal: AbortSignal): Promise<ArchivedFile> {
   const { head, body } = await peek(entry.body);
-  const spec = { ref: `weft-load-${newHexId(deps.random).slice(0, 16)}`, sizeBytes: entry.sizeBytes };
-  await using writer = await openBlob(leased.containerd, spec, deps.clock, signal);
-  if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
+  const ref = `weft-load-${newHexId(deps.random).slice(0, 16)}`;
+  await using writer = await openNewBlob({ containerd: leased.containerd, ref, clock: deps.clock }, signal);
   for await (const chunk of body) await writer.write(chunk);
   return { ...(await writer.commit()), layerType: layerType(head), bytes: undefined };
 }

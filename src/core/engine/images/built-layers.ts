@@ -11,6 +11,7 @@ import type { Catalog } from "./catalog.ts";
 import { type ConfigDocument, chainIds, type Descriptor, mediaTypes } from "./codec.ts";
 import { findBlob } from "./content.ts";
 import type { Leased, WorkLease } from "./lease.ts";
+import { type BlobTarget, openBlobFile } from "./new-blob.ts";
 import { removeSnapshot, type Unpacker } from "./unpack.ts";
 
 /** An image that a build has made. */
@@ -32,6 +33,11 @@ export interface BuiltLayer {
     readonly left: readonly SnapshotMount[];
     readonly right: readonly SnapshotMount[];
   }>;
+  /**
+   * Writes the archive into an open file, and gives its digest. If it is undefined or gives undefined, containerd makes
+   * the archive from `compared`, which takes longer.
+   */
+  readonly pack: ((fd: number) => Promise<string | undefined>) | undefined;
   /** The archive that an earlier image has of this layer, if there is one. */
   readonly archive: LayerArchive | undefined;
   /** Puts the layer's files into an empty directory. If it is undefined or gives false, the archive is unpacked. */
@@ -53,7 +59,7 @@ export interface BuiltLayersDeps {
 }
 
 /**
- * Adds an image that a build has made, without a name. The layers' archives are made side by side. Nothing is visible
+ * Adds an image that a build has made, without a name. Nothing is visible
  * until everything is stored. Idempotent.
  * @returns the image's id, and the archives of the new layers.
  */
@@ -145,30 +151,53 @@ async function layersBelow(
   };
 }
 
-/** Uses the archive that is there, or has containerd make one. */
+/** Uses the archive that is there, or makes one. */
 async function archiveOf(
-  { random }: BuiltLayersDeps,
+  { random, clock }: BuiltLayersDeps,
   leased: Leased,
-  { archive, compared }: BuiltLayer,
+  { archive, compared, pack }: BuiltLayer,
   signal: AbortSignal,
 ): Promise<LayerArchive> {
   if (archive !== undefined) {
     await leased.keep({ id: archive.digest, type: "content" });
     if ((await findBlob(leased.containerd, archive.digest, signal)) !== undefined) return archive;
   }
-  const { left, right } = await compared();
-  const ref = `weft-build-${newHexId(random).slice(0, 16)}`;
+  const target = { containerd: leased.containerd, ref: `weft-build-${newHexId(random).slice(0, 16)}`, clock };
   try {
-    const requested = { left: left.map(wired), right: right.map(wired), mediaType: mediaTypes.ociLayer, ref };
-    const { diff } = await leased.containerd.diff.diff(requested, { signal });
+    const made = (await storePacked(target, pack, signal)) ?? (await storeDifference(target, compared, signal));
     crashPoint("build.layer");
-    if (diff === undefined) throw new EngineError("internal", "containerd did not return the layer's archive");
-    return { digest: diff.digest, sizeBytes: Number(diff.size) };
+    return made;
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof EngineError) throw error;
     throw new EngineError("internal", `cannot store a layer of the image: ${rawMessage(error)}`, { cause: error });
   }
+}
+
+async function storePacked(
+  target: BlobTarget,
+  pack: BuiltLayer["pack"],
+  signal: AbortSignal,
+): Promise<LayerArchive | undefined> {
+  if (pack === undefined) return undefined;
+  await using file = await openBlobFile(target, signal);
+  if (file === undefined) return undefined;
+  const digest = await pack(file.handle.fd);
+  if (digest === undefined) return undefined;
+  const { size } = await file.handle.stat();
+  return await file.commit({ digest, sizeBytes: size });
+}
+
+async function storeDifference(
+  { containerd, ref }: BlobTarget,
+  compared: BuiltLayer["compared"],
+  signal: AbortSignal,
+): Promise<LayerArchive> {
+  const { left, right } = await compared();
+  const requested = { left: left.map(wired), right: right.map(wired), mediaType: mediaTypes.ociLayer, ref };
+  const { diff } = await containerd.diff.diff(requested, { signal });
+  if (diff === undefined) throw new EngineError("internal", "containerd did not return the layer's archive");
+  return { digest: diff.digest, sizeBytes: Number(diff.size) };
 }
 
 const wired = ({ type, source, options }: SnapshotMount) => ({ type, source, options: [...options] });

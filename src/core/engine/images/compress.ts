@@ -1,10 +1,10 @@
 import { KeyedMutex } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
-import { EngineError } from "../../../lib/base/errors.ts";
 import { type Descriptor, mediaTypes } from "./codec.ts";
-import { ensureLabels, findBlob, openBlob, streamBlob } from "./content.ts";
+import { ensureLabels, findBlob, streamBlobThrough } from "./content.ts";
 import { gzip } from "./gzip.ts";
 import type { Leased } from "./lease.ts";
+import { openNewBlob } from "./new-blob.ts";
 import type { Semaphore } from "./transfers.ts";
 
 interface CompressDeps {
@@ -12,6 +12,8 @@ interface CompressDeps {
   /** Layers wait here for the processors. */
   readonly turns: Semaphore;
 }
+
+const readBytes = 512 << 10;
 
 /** Names a layer's compressed archive, which containerd then keeps as long as the other one. */
 const compressedLabel = "containerd.io/gc.ref.content.gzip";
@@ -48,9 +50,11 @@ async function compress(
   }
   await using stack = new AsyncDisposableStack();
   const fill = async () => {
-    const writer = stack.use(await openBlob(containerd, { ref: `weft-gzip-${layer.digest}` }, clock, signal));
-    if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
-    for await (const chunk of gzip(streamBlob(containerd, layer.digest, signal), signal)) await writer.write(chunk);
+    const writer = stack.use(await openNewBlob({ containerd, ref: `weft-gzip-${layer.digest}`, clock }, signal));
+    // `gzip` copies each chunk before it asks for the next, so one buffer is enough.
+    const buffer = Buffer.allocUnsafe(readBytes);
+    const plain = streamBlobThrough(containerd, { digest: layer.digest, nextBuffer: () => buffer }, signal);
+    for await (const chunk of gzip(plain, signal)) await writer.write(chunk);
     return writer;
   };
   // The next layer begins while the commit waits for the disk.

@@ -8,9 +8,10 @@ import { overlayOptions } from "../../kernel/files/mod.ts";
 import { isNotFound, rawMessage } from "../containerd/mod.ts";
 import { layersOf } from "../runtime-spec/rootfs.ts";
 import { type Descriptor, mediaTypes } from "./codec.ts";
-import { openBlob, streamBlob } from "./content.ts";
+import { streamBlob } from "./content.ts";
 import { gzip } from "./gzip.ts";
 import type { Leased } from "./lease.ts";
+import { openNewBlob } from "./new-blob.ts";
 import { type FilteredEntry, TarFilter } from "./tar-filter.ts";
 import { removeSnapshot } from "./unpack.ts";
 
@@ -80,8 +81,7 @@ export async function storeContainerLayer(
     }
   }
   const ref = `weft-commit-${newHexId(deps.random).slice(0, 16)}`;
-  await using writer = await openBlob(leased.containerd, { ref }, deps.clock, signal);
-  if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
+  await using writer = await openNewBlob({ containerd: leased.containerd, ref, clock: deps.clock }, signal);
   for await (const chunk of gzip(plain(), signal)) await writer.write(chunk);
   if (filter.kept === 0) return undefined;
   const stored = await writer.commit();

@@ -150,6 +150,25 @@ export async function openBlob(
   return begun && new BlobWriter(containerd, begun, spec, clock);
 }
 
+/**
+ * Has containerd record a blob whose file was put into its store. It treats that as a blob that another namespace has
+ * stored. `read` yields the content from an offset.
+ */
+export async function recordBlobFile(
+  containerd: Containerd,
+  { read, ...spec }: Stored & { readonly ref: string; readonly read: (start: number) => AsyncIterable<Uint8Array> },
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<void> {
+  await using writer = await openBlob(containerd, spec, clock, signal);
+  if (writer === undefined) return;
+  // Garbage collection may have removed the file before containerd had a record of it.
+  if (writer.offset < spec.sizeBytes) {
+    for await (const chunk of read(writer.offset)) await writer.write(chunk);
+  }
+  await writer.commit();
+}
+
 interface BegunWrite {
   readonly stream: ContentWrite;
   /** The number of bytes that containerd has. */

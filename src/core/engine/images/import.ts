@@ -9,8 +9,8 @@ import { storeImage } from "./assemble.ts";
 import type { Catalog } from "./catalog.ts";
 import { applyChanges } from "./changes.ts";
 import { type Descriptor, mediaTypes } from "./codec.ts";
-import { openBlob } from "./content.ts";
 import type { Leased, WorkLease } from "./lease.ts";
+import { openNewBlob } from "./new-blob.ts";
 import type { Platform } from "./platform.ts";
 import { canonicalString, parseReference, withDefaultTag } from "./reference.ts";
 import type { Unpacker } from "./unpack.ts";
@@ -78,8 +78,7 @@ async function storeLayer(
   signal: AbortSignal,
 ): Promise<Descriptor> {
   const ref = `weft-import-${newHexId(deps.random).slice(0, 16)}`;
-  await using writer = await openBlob(leased.containerd, { ref }, deps.clock, signal);
-  if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
+  await using writer = await openNewBlob({ containerd: leased.containerd, ref, clock: deps.clock }, signal);
   for await (const chunk of checkTar(decompress(source, signal), deps.expect, signal)) await writer.write(chunk);
   const stored = await writer.commit();
   crashPoint("import.layer");

@@ -10,7 +10,7 @@ import { type Containerd, ifAbsent } from "../containerd/mod.ts";
 import { storeDocuments, storeImage } from "./assemble.ts";
 import { Catalog } from "./catalog.ts";
 import { chainIds, type Descriptor, decodeConfig, type Manifest, mediaTypes } from "./codec.ts";
-import { blobFileIn, findBlob, openBlob } from "./content.ts";
+import { blobFileIn, findBlob, openBlob, recordBlobFile } from "./content.ts";
 import { type Leased, WorkLease } from "./lease.ts";
 import { linkedPath, linkLabels, snapshotterRoot } from "./links.ts";
 import { hostPlatform } from "./platform.ts";
@@ -164,7 +164,7 @@ export class LinkedImages {
     return await storeDocuments(leased, image, { unpacker: this.#unpacker, clock: this.#deps.clock }, signal);
   }
 
-  /** Links a file into the content store. containerd then treats it as a blob that another namespace has stored. */
+  /** Links a file into the content store. */
   async #linkBlob(leased: Leased, blob: Descriptor & { readonly file: string }, signal: AbortSignal): Promise<void> {
     const { digest, sizeBytes, file } = blob;
     const target = blobFile(this.#deps.containerdRoot, digest);
@@ -173,14 +173,9 @@ export class LinkedImages {
       if (error.code === "EXDEV") await symlink(file, target);
       else if (error.code !== "EEXIST") throw error;
     });
-    const spec = { ref: `weft-${digest}`, digest, sizeBytes };
-    await using writer = await openBlob(leased.containerd, spec, this.#deps.clock, signal);
-    if (writer === undefined) return;
-    // Garbage collection may have removed the link before containerd had a record of it.
-    if (writer.offset < sizeBytes) {
-      for await (const chunk of createReadStream(file, { start: writer.offset })) await writer.write(chunk);
-    }
-    await writer.commit();
+    const read = (start: number) => createReadStream(file, { start });
+    const spec = { ref: `weft-${digest}`, digest, sizeBytes, read };
+    await recordBlobFile(leased.containerd, spec, this.#deps.clock, signal);
   }
 
   #sizeOf(record: string): Promise<number> {

@@ -1,3 +1,4 @@
+import { constants } from "node:fs";
 import koffi from "koffi";
 import { KernelError } from "../kernel.ts";
 import { describeErrno, errno } from "./errno.ts";
@@ -12,6 +13,7 @@ const prototypes = {
   fcntl: "int fcntl(int fd, int command, int argument)",
   // Variadic in C; on x86-64 and arm64 its arguments travel like those of any other function.
   syscall: "long syscall(long number, long a, long b, long c)",
+  linkat: "int linkat(int fromDirectory, const char *from, int toDirectory, const char *to, int flags)",
   syncfs: "int syncfs(int fd)",
   fallocate: "int fallocate(int fd, int mode, int64_t offset, int64_t length)",
   posix_fallocate: "int posix_fallocate(int fd, int64_t offset, int64_t length)",
@@ -109,6 +111,18 @@ export function closeFd(fd: number): void {
 /** Closes on a thread of the pool, at most 256 at a time. */
 export async function closeFdAside(fd: number): Promise<void> {
   await callAside("close", fd);
+}
+
+/** O_TMPFILE: opening a directory with these flags makes a file without a name in it. */
+export const unnamedFileFlags = 0o20000000 | constants.O_DIRECTORY;
+const AT_FDCWD = -100;
+const AT_SYMLINK_FOLLOW = 0x400;
+
+/** Gives such a file its name, unless another file has that already. */
+export function nameOpenFile(fd: number, path: string): void {
+  if (call("linkat", AT_FDCWD, `/proc/self/fd/${fd}`, AT_FDCWD, path, AT_SYMLINK_FOLLOW) === 0) return;
+  const number = koffi.errno();
+  if (number !== errno.EEXIST) throw systemError(`link ${path}`, number);
 }
 
 /** Resolves when all that was written to the file system of `path` is on its disk. Waits on a thread of the pool. */

@@ -16,7 +16,14 @@ export {
   setXattr,
   unmountAt,
 } from "../ffi/filesystem.ts";
-export { allocateFile, resizePipe, syncFileSystem, syncFileSystemNow } from "../ffi/libc.ts";
+export {
+  allocateFile,
+  nameOpenFile,
+  resizePipe,
+  syncFileSystem,
+  syncFileSystemNow,
+  unnamedFileFlags,
+} from "../ffi/libc.ts";
 export { ConfinedPath, readAndClose, readNames } from "./confined-path.ts";
 export { withDirectoryCache } from "./directory-cache.ts";
 export { isCovered, type MountInfo, parseMountInfo } from "./mount-info.ts";

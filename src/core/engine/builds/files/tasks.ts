@@ -11,6 +11,7 @@ import { linkLayer } from "./link-layer.ts";
 import { listDeleted } from "./list-deleted.ts";
 import { parseMode } from "./mode.ts";
 import { asItIs, NewLayer, type Owner, root } from "./new-layer.ts";
+import { packLayer } from "./pack-layer.ts";
 import { receiveArchive, receivePackets } from "./receive.ts";
 import { type Selection, select } from "./select.ts";
 import { entryOf, follow, rootOf, type Tree } from "./tree.ts";
@@ -34,6 +35,8 @@ export type FilesTask =
   | { readonly kind: "flatten"; readonly tree: Tree; readonly to: string; readonly links: "always" | undefined }
   /** Packs the content of a directory into a file. */
   | { readonly kind: "pack"; readonly directory: string; readonly to: string }
+  /** Writes the archive of a layer that deletes nothing into an open file. Gives its digest. */
+  | { readonly kind: "archive"; readonly layer: string; readonly fd: number }
   /** Lists at `place` what layers delete. Gives an empty text if they delete nothing. */
   | { readonly kind: "deleted"; readonly layers: Tree; readonly lower: Tree; readonly place: string };
 
@@ -105,6 +108,8 @@ function dispatch(task: FilesTask, send: (bytes: Uint8Array) => void): string {
       }
       return "";
     }
+    case "archive":
+      return packLayer(task.layer, task.fd);
     case "deleted": {
       const place = new ConfinedPath(dirname(task.place), basename(task.place));
       const [added, before] = [rootOf(task.layers), rootOf(task.lower)];
