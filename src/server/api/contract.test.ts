@@ -24,7 +24,7 @@ test("pathOf() quotes values, repeats lists and leaves out what is not set", () 
   assert.equal(pathOf("GET /weft/doctor", { query: { check: ["a&", "b"] } }), "/weft/doctor?check=a%26&check=b");
   assert.equal(
     pathOf("GET /weft/flows", { query: { name: undefined, refused: false, follow: true } }),
-    "/weft/flows?follow=1",
+    "/weft/flows?refused=0&follow=1",
   );
 });
 

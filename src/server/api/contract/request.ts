@@ -30,8 +30,9 @@ export function pathOf<Name extends RouteName>(name: Name, input: InputOf<Name>)
   const { id = "", query }: PathInput = input;
   const search = new URLSearchParams();
   for (const [key, values] of Object.entries(query ?? {})) {
-    if (values === undefined || values === false) continue;
-    for (const value of [values].flat()) search.append(key, value === true ? "1" : String(value));
+    if (values === undefined) continue;
+    // False is sent too, because some flags are on by default.
+    for (const value of [values].flat()) search.append(key, String(typeof value === "boolean" ? Number(value) : value));
   }
   const path = splitRoute(name).path.replace("{id}", encodeURIComponent(id));
   return search.size === 0 ? path : `${path}?${search}`;
