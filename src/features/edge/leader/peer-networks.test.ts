@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { containsCidr, formatCidr, overlaps, parseCidr } from "../../../lib/base/ip.ts";
-import { IPAMOptionsSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { stackLabel } from "../../../lib/base/labels/stack.ts";
+import { AnnotationsSchema, IPAMOptionsSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { Swarm } from "../../../swarm/manager/scheduler/testing.ts";
 import { resourcesOf, writeResource } from "../../../swarm/shared/mod.ts";
-import { layoutOf, peerKind } from "../resources/peer.ts";
-import { updateSubnets } from "./peer-networks.ts";
+import { layoutOf, peerKind, presentNetworks } from "../resources/peer.ts";
+import { detachPeers, reattachPeers, updateSubnets } from "./peer-networks.ts";
 
 const publicKey = `${"A".repeat(43)}=`;
 const first = { a: "10.0.1.0/24", b: "10.0.2.0/24" };
@@ -76,4 +77,34 @@ test("a peer without spare ranges loses a removed subnet, whose alias goes to on
     "10.0.2.0/24": "198.18.130.0/24",
     "10.0.7.0/24": "198.18.129.0/24",
   });
+});
+
+/** Whether a peer of network `a` in the stack `before` gets the network that is created after that one's removal. */
+async function getsNext(before: string | undefined, next: { readonly name: string; readonly stack?: string }) {
+  using swarm = await Swarm.open();
+  await openPeer(swarm, { hasSpareRanges: true });
+  await swarm.objects.write((draft) => {
+    const stored = draft.get("network", "a") ?? assert.fail("no network");
+    const networkWith = (id: string, name: string, stack: string | undefined) => {
+      const annotations = create(AnnotationsSchema, { name, labels: stack ? { [stackLabel]: stack } : {} });
+      return { ...stored, id, spec: { ...(stored.spec ?? assert.fail("no spec")), annotations } };
+    };
+    // The peer's record has no stack yet, like those of 0.9.0.
+    draft.put("network", networkWith("a", "shop_back", before));
+    updateSubnets(draft);
+
+    detachPeers(draft, "a");
+    reattachPeers(draft, networkWith("next", next.name, next.stack));
+  });
+  const networks = resourcesOf(swarm.objects, peerKind).flatMap(({ value }) => presentNetworks(value));
+  return networks.some(({ id }) => id === "next");
+}
+
+test("after a removal, a peer gets only the network that the same stack creates with the same name", async () => {
+  assert.equal(await getsNext("shop", { name: "shop_back", stack: "shop" }), true);
+  assert.equal(await getsNext("shop", { name: "shop_front", stack: "shop" }), false);
+  assert.equal(await getsNext("shop", { name: "shop_back", stack: "blog" }), false);
+  assert.equal(await getsNext("shop", { name: "shop_back" }), false);
+  assert.equal(await getsNext(undefined, { name: "shop_back", stack: "shop" }), false);
+  assert.equal(await getsNext(undefined, { name: "shop_back" }), false);
 });

@@ -26,13 +26,18 @@ export function detachPeers(draft: Draft, networkId: string): void {
   updateNetworks(draft, (network) => (network.id === networkId ? { ...network, isRemoved: true } : network));
 }
 
-/** Gives peers a new network with the name of a removed one, if their files have addresses for a subnet of it. */
+/** Gives peers the successor of a removed network, if their files have addresses for a subnet of it. */
 export function reattachPeers(draft: Draft, created: Network): void {
   updateNetworks(draft, (former, peer) => {
-    if (former.isRemoved !== true || former.name !== created.spec?.annotations?.name) return former;
+    if (former.isRemoved !== true) return former;
     const next = withNetwork(former, created, peer);
-    return reachedSubnetsOf(next).length === 0 ? former : next;
+    return isSuccessor(next, former) && reachedSubnetsOf(next).length > 0 ? next : former;
   });
+}
+
+/** A name alone is not enough, because anybody may use it again for something else. */
+function isSuccessor(next: PeerNetwork, former: PeerNetwork): boolean {
+  return former.stack !== undefined && next.stack === former.stack && next.name === former.name;
 }
 
 /** The leader's loop that keeps the subnets of peers as their networks have them. */

@@ -13,6 +13,7 @@ import {
   sizeOf,
   tryParseIp,
 } from "../../../lib/base/ip.ts";
+import { stackOf } from "../../../lib/base/labels/stack.ts";
 import { cidrField } from "../../../lib/wire/json/fields.ts";
 import type { ResourceKind } from "../../../swarm/shared/mod.ts";
 
@@ -35,7 +36,9 @@ const peerNetworkSchema = z.object({
   /** Its other subnets, each with the place of its alias in the gateways' spare ranges. */
   laterSubnets: z.array(z.object({ subnet: cidrField, offset: z.int().min(0) })).optional(),
   isInternal: z.boolean(),
-  /** A removed network keeps its aliases, for the next one of its name. */
+  /** The stack that the network belongs to. */
+  stack: z.string().optional(),
+  /** A removed network keeps its aliases, for the next one that its stack creates with its name. */
   isRemoved: z.boolean().optional(),
 });
 export type PeerNetwork = z.infer<typeof peerNetworkSchema>;
@@ -76,7 +79,8 @@ export function presentNetworks({ networks }: Pick<WireGuardPeer, "networks">): 
 export function peerNetworkOf({ id, spec, scope, pools }: Network): PeerNetwork | undefined {
   if (spec.driver !== "overlay" || scope !== "swarm" || spec.ingress) return undefined;
   const subnets = pools.map(({ subnet }) => networkOf(subnet)).filter(({ address }) => familyOf(address) === 4);
-  return { id, name: spec.name, subnets, isInternal: spec.internal };
+  const stack = stackOf(spec.labels);
+  return { id, name: spec.name, subnets, isInternal: spec.internal, ...(stack !== undefined && { stack }) };
 }
 
 /** The subnets of the network that have an alias. */

@@ -23,7 +23,8 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
     await formSwarm(lab);
     await using laptop = await openLaptop(lab);
     const onManager = ["--constraint", "node.role==manager"];
-    await lab.ok(1, "network", "create", "-d", "overlay", "--subnet", "10.8.0.0/24", "back");
+    const ofStack = ["--label", "com.docker.stack.namespace=shop"];
+    await lab.ok(1, "network", "create", "-d", "overlay", "--subnet", "10.8.0.0/24", ...ofStack, "back");
     await lab.ok(1, "network", "create", "-d", "overlay", "--subnet", "10.9.0.0/24", "--internal", "other");
     await lab.ok(1, ...webService("db", "--network", "back", "--label", "weft.ip.back=10.8.0.50", ...onManager));
     await lab.ok(1, ...webService("secret", "--network", "other", "--label", "weft.ip.other=10.9.0.50", ...onManager));
@@ -141,8 +142,9 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
       await lab.ok(1, "service", "rm", "late");
     });
 
-    await t.test("lets its network be removed, and joins the next one of that name that fits its file", async () => {
-      const create = (subnet: string) => lab.ok(1, "network", "create", "-d", "overlay", "--subnet", subnet, "back");
+    await t.test("lets its network be removed, and joins the same stack's next one that fits its file", async () => {
+      const create = (subnet: string, labels = ofStack) =>
+        lab.ok(1, "network", "create", "-d", "overlay", "--subnet", subnet, ...labels, "back");
       const remove = async () => {
         await lab.ok(1, "service", "rm", "db");
         await lab.ok(1, "network", "rm", "back");
@@ -153,6 +155,10 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
       await untilServed("http://db.back.weft/");
 
       await remove();
+      await create("10.5.0.0/24", []);
+      assert.match(await weftOk(lab, "peer", "ls"), /alice +back \(removed\)/);
+      await lab.ok(1, "network", "rm", "back");
+
       await create("10.6.0.0/16");
       assert.match(await weftOk(lab, "peer", "ls"), /alice +back \(removed\)/);
       await restart(lab, 2);
