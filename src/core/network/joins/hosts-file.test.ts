@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { parseIp } from "../../../lib/base/ip.ts";
+import { getXattr, setXattr } from "../../kernel/files/mod.ts";
 import { updateHostsFile, withEntries } from "./hosts-file.ts";
 
 const entry = (name: string) => ({ address: parseIp("10.0.1.2"), name });
@@ -44,6 +45,20 @@ test("a file keeps its link, its mode and bytes that are no UTF-8", async () => 
   assert.deepEqual(await readFile(path), own);
   assert.equal((await stat(path)).mode & 0o777, 0o640);
   assert.ok((await lstat(link)).isSymbolicLink());
+});
+
+test("a file keeps its access control list", async () => {
+  await using directory = await mkdtempDisposable(`${tmpdir()}/weft-hosts-`);
+  const path = `${directory.path}/hosts`;
+  await writeFile(path, "127.0.0.1 localhost\n");
+  // The kernel's form of user::rw-, user:1000:rw-, group::r--, mask::rw- and other::r--.
+  const entries = ["01000600ffffffff", "02000600e8030000", "04000400ffffffff", "10000600ffffffff", "20000400ffffffff"];
+  const list = Uint8Array.fromHex(`02000000${entries.join("")}`);
+  setXattr(path, "system.posix_acl_access", list);
+
+  await updateHostsFile(path, { ...none, entries: [entry("web.app.weft")] });
+  assert.match(await readFile(path, "latin1"), /web\.app\.weft/);
+  assert.deepEqual(getXattr(path, "system.posix_acl_access"), list);
 });
 
 test("lines that are right are not moved, and ours are found after an editor has changed their ends", () => {

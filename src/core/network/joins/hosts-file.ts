@@ -4,6 +4,7 @@ import { writeFileAtomic } from "../../../lib/base/atomic-file.ts";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { fallbackIf, hasErrno, ifMissing } from "../../../lib/base/missing.ts";
+import { getXattr, setXattr } from "../../kernel/files/mod.ts";
 
 export const hostHostsFile = "/etc/hosts";
 
@@ -28,6 +29,8 @@ const comment = "# written by weftd";
 /** It keeps any bytes of the other lines, and has one character for each. */
 const encoding = "latin1";
 const maxAttempts = 3;
+/** Besides its owner and mode, these decide who may use a file. */
+const accessAttributes = ["security.selinux", "system.posix_acl_access"];
 /** Whoever creates a container chooses its names, and must not write other lines by them. */
 const namePattern = /^[\w.-]{1,253}$/;
 
@@ -88,19 +91,20 @@ async function changeFile(link: string, change: Change): Promise<boolean> {
 /** Readers find the old text or the new one, and never a part of a name. */
 async function replaceFile(path: string, { before, after }: Change): Promise<boolean> {
   const { mode, uid, gid } = await stat(path);
+  const temporary = `${path}.weft`;
   const overtaken = new Error("the file has changed");
   const prepare = async (file: FileHandle) => {
     await file.chown(uid, gid);
     await file.chmod(mode & 0o777);
+    for (const name of accessAttributes) {
+      const value = getXattr(path, name);
+      if (value !== undefined) setXattr(temporary, name, value);
+    }
     // Editors take no lock, so the last look comes after the long wait for the disk.
     await file.sync();
     if ((await readText(path)) !== before) throw overtaken;
   };
-  const written = writeFileAtomic(path, Buffer.from(after, encoding), {
-    temporary: `${path}.weft`,
-    flush: false,
-    prepare,
-  });
+  const written = writeFileAtomic(path, Buffer.from(after, encoding), { temporary, flush: false, prepare });
   return await written.then(() => true, fallbackIf((error) => error === overtaken)(false));
 }
 
