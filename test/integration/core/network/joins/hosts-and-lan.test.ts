@@ -268,6 +268,17 @@ test("hosts and a LAN join an overlay", { timeout: 900_000 }, async (t) => {
       await untilReached();
     });
 
+    await t.test("a node that finds no address for its gateway is named", async () => {
+      const options = ["--subnet", "10.7.0.0/30", "-o", `weft.connect-lan=${lan}`];
+      await lab.ok(1, "network", "create", "-d", "overlay", ...options, "small");
+      await eventually("inspect names it", async () =>
+        /host\d.* it has not fully joined the network/.test(
+          (await weftOn(lab, 1, "network", "inspect", "small")).output,
+        ),
+      );
+      await eventually("it is removed", async () => (await lab.docker(1, "network", "rm", "small")).code === 0);
+    });
+
     await t.test("nothing is left after the options, the network or the node have gone", async () => {
       const leftOn = async (number: number) => {
         const { stdout } = await lab.inHost(number, "sh", "-c", "ip -o link; ip route; nft list tables");
