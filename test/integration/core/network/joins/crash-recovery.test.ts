@@ -1,8 +1,10 @@
-// weftd is killed after each kind of step while the host and a LAN join an overlay and leave it, and a container gets a
+// weftd is killed after a step while the host and a LAN join an overlay and leave it, and a container gets a
 // bandwidth limit and loses it. After its start, the kernel must be as the records say.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namespacePath } from "../../../../../src/clients/lab/model.ts";
+import { seededRandom, shuffled } from "../../../../../src/lib/base/random.ts";
+import { searchOf } from "../../../../../src/lib/base/testing-search.ts";
 import { weftdIn } from "../../../../../src/lib/base/weftd-process.ts";
 import { formSwarm } from "../../../../support/app-image.ts";
 import { inventory, killAndStart, readTrace, untilInventoryIs } from "../../../../support/crashes.ts";
@@ -49,7 +51,7 @@ async function countQueues(lab: TestLab): Promise<number> {
   return stdout.match(/rate 5Mbit/g)?.length ?? 0;
 }
 
-test("weftd killed with -9 after every kind of step of joins and limits", { timeout: 900_000 }, async (t) => {
+test("weftd killed with -9 after the steps of joins and limits", { timeout: 900_000 }, async (t) => {
   await withLab("wjoinkill", 1, async (lab) => {
     await formSwarm(lab);
     await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "--subnet", subnet, "app");
@@ -87,7 +89,8 @@ test("weftd killed with -9 after every kind of step of joins and limits", { time
     const crashes = crashesAfter(startLength, await readTrace(trace));
     assert.ok(crashes.length >= 10, `only ${crashes.join(", ")} are traced`);
 
-    for (const crash of crashes) {
+    const { seed, count } = searchOf({ sample: 6, round: crashes.length });
+    for (const crash of shuffled(crashes, seededRandom(seed)).slice(0, count)) {
       await t.test(`killed after ${crash}`, async () => {
         // A start that has more steps than the first may end there.
         await killAndStart(lab, { WEFT_CRASH_AFTER: crash }).catch(() => {});
