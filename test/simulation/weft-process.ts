@@ -99,6 +99,8 @@ export class WeftProcess {
       openSocket: (ns, socket) => real.openSocket(ns, socket),
       openUnbound: (ns, type) => real.openUnbound(ns, type),
       flushConntrack: (ns, match, signal) => withReal(() => real.flushConntrack(ns, match, signal), Promise.resolve(0)),
+      flushUdpFlowsFrom: (ns, source, signal) =>
+        withReal(() => real.flushUdpFlowsFrom(ns, source, signal), Promise.resolve()),
       ensureDnsChains: (ns, chains) => withReal(() => real.ensureDnsChains(ns, chains), undefined),
       neighbourLink: (ns, packet) => real.neighbourLink(ns, packet),
       watchForwarding: (ns, listener) => real.watchForwarding(ns, listener),

@@ -313,6 +313,10 @@ class InMemoryKernel implements FakeKernel {
     return 0;
   }
 
+  async flushUdpFlowsFrom(ns: Netns): Promise<void> {
+    this.#world.get(ns);
+  }
+
   /** Does nothing, because nobody rewrites rules in this kernel. */
   ensureDnsChains(ns: Netns): void {
     this.#world.get(ns);

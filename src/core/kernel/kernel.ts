@@ -137,6 +137,8 @@ export interface Kernel {
    * an entry is deleted in the turn in which the checks accepted it.
    */
   flushConntrack(ns: Netns, match: ConntrackMatch, signal: AbortSignal): Promise<number>;
+  /** Deletes the UDP flows with this source before translation. On recent kernels it is quicker than `flushConntrack`. */
+  flushUdpFlowsFrom(ns: Netns, source: IpAddress, signal: AbortSignal): Promise<void>;
   /**
    * Creates Docker's own chains for a name server inside a namespace, for programs that rewrite them. Does not change
    * existing ones.

@@ -6,7 +6,7 @@ import type { Log } from "../../lib/base/log.ts";
 import { type Meter, noMeter } from "../../lib/base/meter.ts";
 import { announcement } from "./announce/codec.ts";
 import { kernelAppliers } from "./apply.ts";
-import { type ConntrackSockets, flushConnections } from "./conntrack/flush.ts";
+import { type ConntrackSockets, flushConnections, flushUdpFlowsFrom } from "./conntrack/flush.ts";
 import { observeConnections, observeUsage } from "./conntrack/observe.ts";
 import { countTranslations } from "./conntrack/translations.ts";
 import { isFeatureDisabled } from "./disabled-features.ts";
@@ -341,6 +341,10 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   flushConntrack(ns: Netns, match: ConntrackMatch, signal: AbortSignal): Promise<number> {
     return this.#conntrackSearches.run(nsKey(ns), () => flushConnections(this.#conntrackSockets(ns), match, signal));
+  }
+
+  flushUdpFlowsFrom(ns: Netns, source: IpAddress, signal: AbortSignal): Promise<void> {
+    return this.#conntrackSearches.run(nsKey(ns), () => flushUdpFlowsFrom(this.#conntrackSockets(ns), source, signal));
   }
 
   countTranslations(ns: Netns, signal: AbortSignal): Promise<readonly TranslatedConnections[]> {

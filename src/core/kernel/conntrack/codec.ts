@@ -71,7 +71,19 @@ export interface ConnectionFilter {
 export function dumpConnections(filter?: ConnectionFilter): MessageBuilder {
   const family = filter === undefined ? 0 : AF[filter.family];
   const message = new MessageBuilder(IPCTNL_MSG_CT_GET, flags.request | flags.dump).raw(Uint8Array.of(family, 0, 0, 0));
-  if (filter === undefined) return message;
+  return filter === undefined ? message : withFilter(message, filter);
+}
+
+/**
+ * Deletes the connections of one protocol from one IPv4 address. Version 1 of the header makes the kernel heed the family.
+ * Older kernels take the filter's tuple for that of one connection, and refuse it as incomplete (EINVAL).
+ */
+export function deleteConnectionsFrom(originalSource: IpAddress, protocol: number): MessageBuilder {
+  const message = new MessageBuilder(IPCTNL_MSG_CT_DELETE, flags.request | flags.acknowledge);
+  return withFilter(message.raw(Uint8Array.of(AF[4], 1, 0, 0)), { family: 4, protocol, originalSource });
+}
+
+function withFilter(message: MessageBuilder, filter: ConnectionFilter): MessageBuilder {
   const { protocol, originalPort, originalSource, replySource } = filter;
   const { IP_SRC, PROTO_NUM, PROTO_DST_PORT } = CTA_FILTER_FLAG;
   const addSource = (tuple: MessageBuilder, source: IpAddress) => {

@@ -1,4 +1,4 @@
-import { familyOf } from "../../../lib/base/ip.ts";
+import { familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import { errno } from "../ffi/errno.ts";
 import { type ConntrackMatch, isNotFound, KernelError } from "../kernel.ts";
 import type { NetlinkMessage } from "../netlink/codec.ts";
@@ -11,6 +11,7 @@ import {
   decodeConnection,
   decodeCount,
   deleteConnection,
+  deleteConnectionsFrom,
   dumpConnections,
   protocolNumbers,
   tcpStates,
@@ -54,6 +55,38 @@ export async function flushConnections(
   return deleted;
 }
 
+/**
+ * Deletes the UDP flows from an address. A listing locks each bucket of the machine's table, also the empty ones. So the
+ * kernel is asked to delete them by itself, which skips those.
+ */
+export async function flushUdpFlowsFrom(
+  sockets: ConntrackSockets,
+  originalSource: IpAddress,
+  signal: AbortSignal,
+): Promise<void> {
+  signal.throwIfAborted();
+  if (countConnections(sockets.shared()) === 0) return;
+  // `filtersOf` says why no kernel gets an IPv6 address to compare.
+  if (familyOf(originalSource) === 4 && (await tryDeleteInKernel(sockets, originalSource))) return;
+  await flushConnections(sockets, { protocol: "udp", originalSource }, signal);
+}
+
+/** Returns false if the kernel cannot delete by a filter. */
+async function tryDeleteInKernel(sockets: ConntrackSockets, source: IpAddress): Promise<boolean> {
+  await using socket = sockets.open("netfilter");
+  try {
+    await socket.requestAside("delete connections", deleteConnectionsFrom(source, protocolNumbers.udp));
+    return true;
+  } catch (error) {
+    if (isRefusedFilter(error)) return false;
+    throw error;
+  }
+}
+
+function isRefusedFilter(error: unknown): boolean {
+  return error instanceof KernelError && (error.errno === errno.EOPNOTSUPP || error.errno === errno.EINVAL);
+}
+
 /** Returns false if the connection has ended in the meantime. */
 function remove(socket: NetlinkSocket, connection: Connection): boolean {
   try {
@@ -84,8 +117,7 @@ async function* dump(
     yield* socket.dumpAside("list connections", dumpConnections(filter), signal);
   } catch (error) {
     // This kernel cannot filter, so everything is listed and filtered here.
-    if (!(error instanceof KernelError) || (error.errno !== errno.EOPNOTSUPP && error.errno !== errno.EINVAL))
-      throw error;
+    if (!isRefusedFilter(error)) throw error;
     yield* socket.dumpAside("list connections", dumpConnections(), signal);
   }
 }

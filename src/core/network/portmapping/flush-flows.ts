@@ -30,13 +30,12 @@ export async function flushChangedFlows(
  * packets their translation and their way through the firewall. Never throws.
  */
 export async function flushInheritedFlows(
-  { kernel, log }: FlowsDeps,
+  { kernel, log }: { readonly kernel: Pick<Kernel, "flushUdpFlowsFrom">; readonly log: Log },
   { ipv4, ipv6 }: Endpoint,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const originalSource of [ipv4?.address, ipv6?.address]) {
-    if (originalSource === undefined) continue;
-    await bestEffort(log, () => kernel.flushConntrack("host", { protocol: "udp", originalSource }, signal));
+  for (const source of [ipv4?.address, ipv6?.address]) {
+    if (source !== undefined) await bestEffort(log, () => kernel.flushUdpFlowsFrom("host", source, signal));
   }
 }
 

@@ -135,6 +135,7 @@ function withSockets(kernel: Kernel, openSocket: Kernel["openSocket"] = () => op
     openSocket,
     openUnbound: () => openSync("/dev/null", "r"),
     flushConntrack: async () => 0,
+    flushUdpFlowsFrom: async () => {},
     ensureDnsChains: (ns, chains) => kernel.ensureDnsChains(ns, chains),
     neighbourLink: (ns, packet) => kernel.neighbourLink(ns, packet),
     watchForwarding: (ns, listener) => kernel.watchForwarding(ns, listener),
