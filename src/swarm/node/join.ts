@@ -9,10 +9,13 @@ import { etcdOf, gatewaySubnetsOf } from "../shared/host-options.ts";
 import type { Joiner, Member } from "../shared/membership.ts";
 import type { ManagerSupport } from "../shared/state/manager-support.ts";
 import { atTunnel } from "./addresses.ts";
+import { advertisedAddresses } from "./advertised-addresses.ts";
 import { type Enrolled, enrol, isFinalRefusal } from "./agent/enrolment.ts";
 import { refuseToManage } from "./agent/foreign-managers.ts";
 import type { LocalMembership } from "./local-membership.ts";
+import { loadEncryptionModules } from "./node-runtime.ts";
 import { asManager, becomeManager, isForeignSwarm, managerSupport } from "./roles.ts";
+import type { SwarmOptions } from "./swarm-options.ts";
 
 const rejoinMs = 5000;
 
@@ -29,11 +32,13 @@ export async function runJoin(
   const { remoteAddresses } = joiner;
   const { certificates } = runtime;
   const ability = managerSupport(etcdOf(options).programs);
-  // The first session reports the result.
-  const policyTrial = options.networks().tryPolicy();
+  const managers = remoteAddresses.map((address) => ({ nodeId: "", address }));
+  let preparing: Promise<void> | undefined;
+  const prepare = () => (preparing ??= prepareKernel(options, { addresses: joiner.addresses, managers }));
   try {
     const gatewaySubnets = gatewaySubnetsOf(options);
-    const enrolled = await enrolAgain(joiner, { ...options, certificates, tries, ability, gatewaySubnets }, signal);
+    const enrolling = { ...options, certificates, tries, ability, gatewaySubnets, onWaiting: prepare };
+    const enrolled = await enrolAgain(joiner, enrolling, signal);
     const { identity, credentials } = enrolled;
     // This comes first, because a node that finds its certificate after a kill does not request anything again.
     await underlay.join(joiner, enrolled, signal);
@@ -41,8 +46,7 @@ export async function runJoin(
     const addresses = hiddenAddress === undefined ? joiner.addresses : atTunnel(joiner.addresses, hiddenAddress);
     await certificates.save(credentials);
     crashPoint("swarm.enrolled");
-    await policyTrial;
-    const managers = remoteAddresses.map((address) => ({ nodeId: "", address }));
+    await prepare();
     let member: Member = { kind: "member", addresses, nodeId: identity.nodeId, role: identity.role, managers };
     if (identity.role === "manager") {
       member = await asManager(member);
@@ -63,6 +67,17 @@ export async function runJoin(
 }
 
 /**
+ * Does ahead what the first session needs to report this kernel's abilities. Never rejects, because the node's start
+ * repeats what has failed here.
+ */
+async function prepareKernel(options: SwarmOptions, member: Pick<Member, "addresses" | "managers">): Promise<void> {
+  await Promise.allSettled([
+    options.networks().tryPolicy(),
+    advertisedAddresses(member).then((advertised) => loadEncryptionModules(options, advertised)),
+  ]);
+}
+
+/**
  * Gets the certificate of a joining node. After a restart this runs in the background and keeps asking managers that
  * are away.
  */
@@ -73,6 +88,7 @@ async function enrolAgain(
     readonly tries: JoinAttempts;
     readonly ability: Promise<ManagerSupport>;
     readonly gatewaySubnets: readonly Cidr[];
+    readonly onWaiting: () => void;
     readonly clock: Clock;
     readonly log: Log;
   },

@@ -7,7 +7,7 @@ import { certificatesOf, etcdOf, routedSubnetsOfHost } from "../shared/host-opti
 import type { Member } from "../shared/membership.ts";
 import { findManagerProblem } from "../shared/state/manager-support.ts";
 import { ActiveNode, type ActiveNodeStart } from "./active-node.ts";
-import { advertisedAddresses } from "./advertised-addresses.ts";
+import { type AdvertisedAddresses, advertisedAddresses } from "./advertised-addresses.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
 export type NodeRuntimeListener = Pick<
@@ -27,6 +27,11 @@ export type NodeRuntimeListener = Pick<
     /** Called when a manager has answered for the first time since the node began, or since that manager moved. */
     readonly onManagerReached: () => void;
   };
+
+/** The node's description says whether it can encrypt, which is tried on the main thread. */
+export function loadEncryptionModules({ kernel }: SwarmOptions, advertised: AdvertisedAddresses): Promise<void> {
+  return kernel.loadModules(`ipsec${familyOf(advertised.dataPathAddress)}`);
+}
 
 /** This node's work in its swarm: its manager, if it is one, and its agent. */
 export class NodeRuntime {
@@ -74,7 +79,7 @@ export class NodeRuntime {
     const managers = manager === undefined ? member.managers : [{ nodeId, address: manager.peer.addr }];
     const advertised = await advertisedAddresses({ addresses, managers });
     const options = this.#options;
-    await options.kernel.loadModules(`ipsec${familyOf(advertised.dataPathAddress)}`);
+    await loadEncryptionModules(options, advertised);
     const { hostname, engineVersion, proxyVersion = "", genericResources = [] } = options;
     const node = new ActiveNode(
       {

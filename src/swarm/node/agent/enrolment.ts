@@ -48,7 +48,11 @@ interface EnrolmentDeps {
   readonly ability?: Promise<ManagerSupport>;
   /** The subnets of a joining host's docker_gwbridge. */
   readonly gatewaySubnets?: readonly Cidr[];
+  /** Called in each attempt of a join, when this host has nothing to do but wait for the manager's signature. */
+  readonly onWaiting?: () => void;
 }
+
+type CertificateRequest = Awaited<ReturnType<typeof createCertificateRequest>>;
 
 /** Steps 1 to 5 of a join: fetches the root and checks it by the token's digest, makes a key and gets a certificate. */
 export async function enrol(
@@ -66,10 +70,16 @@ export async function enrol(
     if (attempt > 0) await deps.clock.sleep(retryMs, signal);
     const address = request.remoteAddresses[attempt % request.remoteAddresses.length] as string;
     try {
-      const rootPem = await fetchRoot(address, digest, deps.clock, signal);
-      using connection = closing(dialManager(address, { kind: "root", rootPem, serverName: caServerName }));
+      const [rootPem, key] = await Promise.all([
+        fetchRoot(address, digest, deps.clock, signal),
+        createCertificateRequest(),
+      ]);
+      // The request is sent in the turn of the event loop that ends the handshake.
+      const onIdentity = () => void deps.clock.after(0, () => deps.onWaiting?.());
+      using connection = closing(dialManager(address, { kind: "root", rootPem, serverName: caServerName, onIdentity }));
+      const { token, availability } = request;
       const { hasUnderlay, ...enrolled } = await obtainCertificate(
-        { transport: connection.transport, rootPem, token: request.token.reveal(), availability: request.availability },
+        { transport: connection.transport, rootPem, key, token: token.reveal(), availability },
         deps,
         signal,
       );
@@ -88,12 +98,13 @@ export function isFinalRefusal(error: unknown): boolean {
 }
 
 /** Renews the certificate of a node. `transport` presents the current one. */
-export function renewCertificate(
+export async function renewCertificate(
   options: { readonly transport: Transport; readonly rootPem: Uint8Array },
   deps: EnrolmentDeps,
   signal: AbortSignal,
 ): Promise<Enrolled> {
-  return obtainCertificate({ ...options, token: "", availability: 0 }, deps, signal);
+  const key = await createCertificateRequest();
+  return await obtainCertificate({ ...options, key, token: "", availability: 0 }, deps, signal);
 }
 
 async function fetchRoot(address: string, digest: string, clock: Clock, signal: AbortSignal): Promise<Uint8Array> {
@@ -112,6 +123,7 @@ async function obtainCertificate(
   options: {
     readonly transport: Transport;
     readonly rootPem: Uint8Array;
+    readonly key: CertificateRequest;
     readonly token: string;
     readonly availability: NodeSpec_Availability;
   },
@@ -119,7 +131,7 @@ async function obtainCertificate(
   signal: AbortSignal,
 ): Promise<Enrolled & { readonly hasUnderlay: boolean }> {
   const { rootPem, token, availability } = options;
-  const { keyPem, csrPem } = await createCertificateRequest();
+  const { keyPem, csrPem } = options.key;
   const client = createClient(NodeCA, options.transport);
   const until = AbortSignal.any([signal, clock.timeout(callTimeoutMs)]);
   const { problem = "", etcd = "" } = (await ability) ?? {};
