@@ -176,7 +176,9 @@ test("only members of a swarm may send VXLAN", async (t) => {
       const [other, all] = ["10.30.10.201", "10.30.10.255"];
       await sh(first.namespace, `ip address add ${other}/24 dev eth0`);
       await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "outer");
-      await lab.ok(2, "network", "create", "-o", "com.docker.network.bridge.enable_ip_masquerade=false", "routed");
+      // The source guard would stop a forged source before the rules for VXLAN see it.
+      const routed = ["-o", "com.docker.network.bridge.enable_ip_masquerade=false", "-o", "weft.source-guard=false"];
+      await lab.ok(2, "network", "create", ...routed, "routed");
       for (const network of ["outer", "routed"]) {
         await lab.ok(
           2,
