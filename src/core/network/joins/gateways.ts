@@ -71,6 +71,8 @@ export class JoinGateways implements AsyncDisposable {
   #wanted = new Map<string, JoinGateway>();
   readonly #opened = new Map<string, Opened>();
   #watchingRoutes: Disposable | undefined;
+  /** The result of `#otherRoutes` at the last change of the host's routes. */
+  #knownRoutes: ReturnType<Kernel["routes"]> | undefined;
 
   constructor(deps: JoinGatewaysDeps) {
     this.#deps = deps;
@@ -85,7 +87,8 @@ export class JoinGateways implements AsyncDisposable {
     const links = () => [...this.#opened.values()].flatMap(({ link }) => link ?? []);
     deps.hostBridges.add({ names: links, subnets: () => [] });
 
-    this.#listening.use(deps.policy.hostsChanged.listen(() => this.#loop.mark(this.#wanted.keys())));
+    const withLan = () => [...this.#wanted.values()].flatMap(({ id, network }) => (network.lan.length > 0 ? id : []));
+    this.#listening.use(deps.policy.hostsChanged.listen(() => this.#loop.mark(withLan())));
     this.#listening.use(
       deps.records.changes.listen(({ networkId, records }) => {
         const id = records.some(isGateway) ? this.#idOn(networkId) : undefined;
@@ -100,13 +103,15 @@ export class JoinGateways implements AsyncDisposable {
    */
   async update(gateways: readonly JoinGateway[]): Promise<void> {
     const { kernel, catalogue, joinedNames } = this.#deps;
+    const before = this.#wanted;
     this.#wanted = new Map(gateways.map((gateway) => [gateway.id, gateway]));
     if (gateways.length > 0) {
-      this.#watchingRoutes ??= kernel.watchAddresses("host", () => this.#loop.mark(this.#wanted.keys()));
+      this.#watchingRoutes ??= kernel.watchAddresses("host", () => this.#followRoutes());
     }
 
+    const isChanged = (id: string) => !isDeepStrictEqual(before.get(id), this.#wanted.get(id));
     const existing = [...this.#wanted.keys()].filter((id) => catalogue.endpointsOf(id).length > 0);
-    this.#loop.mark([...existing, ...this.#opened.keys(), ...this.#wanted.keys()]);
+    this.#loop.mark([...existing, ...before.keys(), ...this.#wanted.keys()].filter(isChanged));
     await Promise.allSettled(existing.map((id) => this.#loop.ready(id)));
     joinedNames.start();
   }
@@ -139,6 +144,18 @@ export class JoinGateways implements AsyncDisposable {
     this.#watchingRoutes?.[Symbol.dispose]();
     await this.#loop.stop();
     for (const { resolver } of this.#opened.values()) resolver?.server.handOver();
+  }
+
+  /** Each gateway changes the host's routes too, and that concerns no other. */
+  #followRoutes(): void {
+    const routes = this.#otherRoutes();
+    if (!isDeepStrictEqual(routes, this.#knownRoutes)) this.#loop.mark(this.#wanted.keys());
+    this.#knownRoutes = routes;
+  }
+
+  /** The host's routes, without those to joined networks. */
+  #otherRoutes() {
+    return this.#deps.kernel.routes("host").filter(({ link }) => !isJoinLink(link));
   }
 
   #idOn(networkId: string): string | undefined {
@@ -181,9 +198,7 @@ export class JoinGateways implements AsyncDisposable {
 
   /** A node may get the LAN's route to the network too, as by DHCP. That one leads to the same containers. */
   #overlapOf(network: JoinedNetwork): string | undefined {
-    const routes = this.#deps.kernel
-      .routes("host")
-      .filter(({ link, gateway }) => !isJoinLink(link) && !network.nodes.some((node) => node === gateway));
+    const routes = this.#otherRoutes().filter(({ gateway }) => !network.nodes.some((node) => node === gateway));
     const host = { name: "this host", routes: routes.map(({ destination }) => destination) };
     const overlap = findOverlap(network.subnets, host);
     return overlap && `${overlap.text}. ${adviseRenumbering(network.name, overlap.subnet)}`;
