@@ -73,10 +73,12 @@ export function guardFamily({ address }: OverlayHost["dataPath"]): "ip" | "ip6" 
  * - `coming` comes after fragments are put together. The frame must have come through one of our associations, not
  * just any with this host, and must not be inside another one.
  *
- * `drop` is final, whatever other tables accept. Stopped frames are counted by VNI.
+ * `drop` is final, whatever other tables accept. Stopped frames are counted by VNI. ESP is split into packets of the MTU, and
+ * each passes this table and its copy, so comparisons come before lookups.
  */
 function table(family: "ip" | "ip6", port: number, { writesHeaders }: HeaderWrites): NftTable {
-  const frames = `udp dport ${port} ${vniOfFrame} @${vniSet}`;
+  const isGuarded = `${vniOfFrame} @${vniSet}`;
+  const frames = `udp dport ${port} ${isGuarded}`;
   const counting = (set: string) => `set ${set} { typeof ${vniOfFrame}; size 65535; flags dynamic; }`;
   const { errors, udp, port: quotedPort, vni } = quotes[family];
   const count = (set: string) => `add @${set} { ${vniOfFrame} counter }`;
@@ -85,12 +87,15 @@ function table(family: "ip" | "ip6", port: number, { writesHeaders }: HeaderWrit
     counting(stoppedSets.out),
     counting(stoppedSets.in),
     baseChain(nftTables.encrypted, "leading", [
-      `${frames} ${isFromLocalSocket} drop`,
+      "meta l4proto != udp accept",
+      `udp dport ${port} ${isFromLocalSocket} ${isGuarded} drop`,
       // Rules see only the first segment of a packet (UDP_SEGMENT), and on loopback it is split after them.
       `udp dport ${port} oifname "lo" ${isFromLocalSocket} drop`,
       `${frames} meta mark set ${securityMark}`,
     ]),
     baseChain(nftTables.encrypted, "leaving", [
+      "meta l4proto esp accept",
+      "rt ipsec exists accept",
       `${frames} rt ipsec missing ${count(stoppedSets.out)} drop`,
       `${frames} rt ipsec missing drop`,
       `meta mark ${securityMark} meta l4proto udp rt ipsec missing ${count(stoppedSets.out)} drop`,
@@ -99,14 +104,12 @@ function table(family: "ip" | "ip6", port: number, { writesHeaders }: HeaderWrit
     ]),
     family === "ip" &&
       writesHeaders &&
-      baseChain(nftTables.encrypted, "decrypted", [`${frames} meta ipsec exists udp checksum set 0`]),
-    baseChain(nftTables.encrypted, "coming", [`${frames} jump unlessOurs`]),
-    chain("unlessOurs", [
-      `ipsec in reqid ${securityMark} return`,
-      `ipsec in spnum 1 reqid ${securityMark} return`,
-      `${count(stoppedSets.in)} drop`,
-      "drop",
+      baseChain(nftTables.encrypted, "decrypted", [`udp checksum != 0 meta ipsec exists ${frames} udp checksum set 0`]),
+    baseChain(nftTables.encrypted, "coming", [
+      `udp dport ${port} ipsec in reqid ${securityMark} accept`,
+      `${frames} jump unlessOurs`,
     ]),
+    chain("unlessOurs", [`ipsec in spnum 1 reqid ${securityMark} return`, `${count(stoppedSets.in)} drop`, "drop"]),
   ]);
   return { family, name: guardTable, body, isGuard: true };
 }
