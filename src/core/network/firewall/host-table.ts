@@ -16,7 +16,7 @@ import {
   removeMark,
 } from "../../kernel/mod.ts";
 import { aliasDeclarations, aliasRange, isForProxy } from "./client-aliases.ts";
-import { markForgedChain } from "./forged-sources.ts";
+import { isFromBridge, markForgedChain } from "./forged-sources.ts";
 import { hairpinRules } from "./hairpin.ts";
 import { dropUnhidden, hideOutsideClient, isRelayed } from "./hidden-clients.ts";
 import { limitedPortRules } from "./limited-ports.ts";
@@ -32,7 +32,7 @@ import {
 
 /** Sets and maps of the host table. Everything that changes with networks, endpoints and ports is an element of one. */
 type HostSet =
-  /** All bridges of ours. */
+  /** All bridges of ours. Only IPv6 has another kind of link here, the mesh's uplink. */
   | "bridges"
   /** `br . br` for every bridge: traffic that leaves through the bridge it came from. */
   | "own"
@@ -196,19 +196,21 @@ export function hostTable(
     baseChain(nftTables.host, "postrouting", [
       `${isRelayed} ${hideOutsideClient(family)}`,
       hairpin?.postrouting ?? false,
-      ...meshPostrouting(family),
+      `ct status dnat ${ip} daddr @meshes goto toMesh`,
       `${ip} saddr . ${ip} daddr @self masquerade`,
-      "iifname . oifname @own ct status dnat masquerade",
+      "ct status dnat iifname . oifname @own masquerade",
       "iifname . oifname @own accept",
       obeysInput && obeyingPostrouting(family),
-      `meta protocol . ${ip} saddr @subnets snat ${ip} to iifname map @sources`,
+      `${isFromBridge} meta protocol . ${ip} saddr @subnets snat ${ip} to iifname map @sources`,
       `${ip} saddr ${loopback} oifname @bridges masquerade`,
     ]),
+    chain("toMesh", meshPostrouting(family)),
     baseChain(nftTables.host, "outgoing", [
+      "iifname != @masquerading accept",
       "iifname . oifname @own accept",
-      `iifname @masquerading meta protocol . ${ip} saddr @subnets masquerade`,
+      `meta protocol . ${ip} saddr @subnets masquerade`,
       // The first packet decides, so a connection that misses its subnet would never be translated.
-      `iifname @masquerading ${dropUnlessReady}`,
+      dropUnlessReady,
     ]),
     baseChain(nftTables.host, "forward", [
       `${isForged} iifname . oifname != @own drop`,
@@ -225,20 +227,20 @@ export function hostTable(
       `${ip} saddr . ${ip} daddr . meta l4proto . th dport @linked goto allow`,
       "iifname @internal drop",
       "oifname @internal drop",
+      `ct status dnat oifname @bridges ${ip} daddr . meta l4proto . th dport @published goto allow`,
+      `ct status dnat oifname @bridges ${ip} daddr . meta l4proto . th dport @learntMeshPorts goto allow`,
+      "oifname != @bridges goto allow",
       "oifname @unprotected goto allow",
       `oifname @routed meta l4proto ${icmp} goto allow`,
       `${ip} daddr . meta l4proto . th dport @direct goto allow`,
       `iifname . oifname @trusted ${ip} daddr . meta l4proto . th dport @published goto allow`,
-      `oifname @bridges ct status dnat ${ip} daddr . meta l4proto . th dport @published goto allow`,
-      `oifname @bridges ct status dnat ${ip} daddr . meta l4proto . th dport @learntMeshPorts goto allow`,
-      "oifname @bridges goto refuse",
-      "goto allow",
+      "goto refuse",
     ]),
     baseChain(nftTables.host, "unmark", [dropUnhidden, ...unmarkingRules]),
     chain("refuse", refusalRules(directRouting)),
     chain("defer", [`${addMark("meta", marks.isolated)} accept`]),
     baseChain(nftTables.host, "toTunnels", [
-      "meta l4proto udp iifname @bridges udp dport @tunnels drop",
+      `meta l4proto udp ${family === 4 ? isFromBridge : ""} iifname @bridges udp dport @tunnels drop`,
       `${isForged} meta pkttype host drop`,
       noRouters,
     ]),
@@ -290,25 +292,23 @@ function refusalRules(directRouting: boolean): NftLines {
  */
 function meshPostrouting(family: IpFamily): NftLines {
   const { ip } = nftKeywords(family);
-  const toProxy = `ip daddr @meshes ct status dnat ${isForProxy}`;
   // A container's packet has no interface here if it was bridged, and another one if it has passed the input rules.
   const isFromOutside = `iif != 0 iifname != "${exitLink}"`;
   const aliasRules = [
-    `${toProxy} ${isFromOutside} meta protocol . ip saddr @subnets goto aliasClient`,
-    `${toProxy} meta protocol . ip saddr @ingress goto aliasClient`,
-    `${toProxy} ip saddr ${aliasRange} goto aliasClient`,
+    `${isForProxy} ${isFromOutside} meta protocol . ip saddr @subnets goto aliasClient`,
+    `${isForProxy} meta protocol . ip saddr @ingress goto aliasClient`,
+    `ip saddr ${aliasRange} ${isForProxy} goto aliasClient`,
   ];
-  const toMesh = `${ip} daddr @meshes ct status dnat`;
   const hasBridgeAddress = `meta protocol . ${ip} saddr @subnets`;
   const hide = hideOutsideClient(family);
   return [
-    `${toMesh} fib saddr type local masquerade`,
-    `${toMesh} iifname @bridges ${hasBridgeAddress} masquerade`,
-    `${toMesh} iifname @bridges ${hide}`,
+    "fib saddr type local masquerade",
+    `iifname @bridges ${hasBridgeAddress} masquerade`,
+    `iifname @bridges ${hide}`,
     ...(family === 4 ? aliasRules : []),
-    `${toMesh} ${isFromOutside} ${hasBridgeAddress} ${hide}`,
-    `${toMesh} ${hasBridgeAddress} masquerade`,
-    `${toMesh} meta protocol . ${ip} saddr @ingress ${hide}`,
+    `${isFromOutside} ${hasBridgeAddress} ${hide}`,
+    `${hasBridgeAddress} masquerade`,
+    `meta protocol . ${ip} saddr @ingress ${hide}`,
   ];
 }
 
