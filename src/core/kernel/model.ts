@@ -288,8 +288,8 @@ export interface NftTable {
    * its elements change (nftables/ready-marker.ts).
    */
   readonly readyAfter?: "replacement" | "change";
-  /** Set if the body has `revisionChain`. */
-  readonly hasRevision?: boolean;
+  /** Set if the body has `revisionChain`. New elements in the named sets leave the number as it is. */
+  readonly revision?: { readonly ignoresAdditionsTo: readonly string[] };
   /** Completes the elements that the table takes over from the one that it replaces. A listing lacks `roundRobin`. */
   readonly inherit?: (listed: readonly NftElement[]) => readonly NftElement[];
 }

@@ -39,11 +39,7 @@ export async function whileUnready(
   const created = changes.ensureTables.filter(({ readyAfter }) => readyAfter !== undefined);
   const isCreated = (table: NftTable) => created.some((one) => tableId(one) === tableId(table));
   const changed = tables.filter((one) => one.readyAfter === "change" && !isCreated(one) && !isAtomic(changes, one));
-  const isChanged = (table: NftTable) =>
-    [changes.removeElements, changes.ensureElements].some((all) =>
-      all.some((one) => tableIdOf(one) === tableId(table)),
-    );
-  const revised = tables.filter((one) => one.hasRevision === true && isChanged(one));
+  const revised = tables.filter((one) => needsRevision(changes, one));
   try {
     for (const table of changed)
       await changeIfThere(nft, `begin the change of ${tableId(table)}`, markerScript(table, false));
@@ -56,6 +52,15 @@ export async function whileUnready(
       await changeIfThere(nft, `finish the change of ${id}`, nftLines(parts.map(({ script }) => script)));
     }
   }
+}
+
+function needsRevision({ removeElements, ensureElements }: Changes, table: NftTable): boolean {
+  const { revision } = table;
+  if (revision === undefined) return false;
+
+  const isInTable = (element: NftElement) => tableIdOf(element) === tableId(table);
+  const matters = (element: NftElement) => isInTable(element) && !revision.ignoresAdditionsTo.includes(element.set);
+  return removeElements.some(isInTable) || ensureElements.some(matters);
 }
 
 /** Whether the changes at most add elements to the table's plain sets. */

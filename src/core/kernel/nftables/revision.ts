@@ -1,4 +1,4 @@
-// A number that is different after each change of a table. Rules that remember a result make it a part of their key.
+// A number that is different after a change of a table. Rules that remember a result make it a part of their key.
 import { chain, nftLines } from "../data-plane/rules.ts";
 import type { NftTable } from "../model.ts";
 import { tableId } from "./script.ts";
@@ -6,7 +6,7 @@ import { tableId } from "./script.ts";
 const chainName = "revision";
 const ruleFor = (revision: number) => `meta priority set ${revision}`;
 
-/** The declaration for the body of a table with `hasRevision`. */
+/** The declaration for the body of a table with a `revision`. */
 export const revisionChain = chain(chainName, [ruleFor(1)]);
 
 /** The statement that puts the number into `meta priority`. A packet sees the one with which it entered the table. */

@@ -47,6 +47,9 @@ const tuples = ["original", "reply"] as const;
 
 const isOpenTcp = "tcp flags & syn == 0 ct state established meta pkttype host";
 
+/** A new element in one of these can only allow more. Each address that the resolver learns adds some. */
+const allowingSets = ["exact4", "exact6", "members", "single", "icmpLists", "anyPort"];
+
 const tables = new Map<string, NftTable>();
 
 /** Without `writesHeaders` it cannot filter multicast by receiver (multicast.ts). */
@@ -59,7 +62,7 @@ export function filterTable(kind: TableKind, { writesHeaders }: HeaderWrites): N
       body: `${flowReportRules}\n${rules}`,
       isWhole: true,
       readyAfter: "change",
-      hasRevision: kind === "overlay",
+      revision: { ignoresAdditionsTo: allowingSets },
       ...(kind === "host" && { isGuard: true, copyBody: `${silentReportRules}\n${rules}` }),
     };
   });
@@ -68,12 +71,11 @@ export function filterTable(kind: TableKind, { writesHeaders }: HeaderWrites): N
 function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
   const multicastFamilies = writesHeaders ? families : [];
   const usedSides = kind === "host" ? sides : (["to", "from"] as const);
-  // On the host, a verdict also depends on interfaces and on the addresses before translation.
-  const established = kind === "host" ? "tracked" : "cached";
+  const caches = families.map((family) => verdictCache(family, `tracked${family}`));
   return [
     ...sets(kind),
     readyMarker,
-    ...(kind === "overlay" ? [revisionChain] : []),
+    revisionChain,
     chain("clearUnlessReady", [returnIfReady, "meta priority set none"]),
     ...tuples.map(portsChain),
     ...[...usedSides, "multicast" as const].flatMap((side) => verdictChains(kind, side)),
@@ -85,8 +87,9 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
       ]),
       trackedChain(family),
       ...(writesHeaders ? multicastChains(kind, family) : []),
-      ...(kind === "host" ? hostChains(family) : verdictCache(family, `tracked${family}`)),
+      ...(kind === "host" ? hostChains(family) : []),
     ]),
+    ...caches.flatMap(({ declarations }) => declarations),
     chain("stateless", [
       // Neighbour discovery cannot be routed: a router would have lowered the hop limit.
       "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } ip6 hoplimit 255 accept",
@@ -108,7 +111,9 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
     baseChain(nftTables.policy, "forward", [
       ...(kind === "host" ? families.flatMap(unrelatedForwardRules) : []),
       // Most packets are of this kind, for which the rules in between do nothing.
-      ...byFamily((family) => `${isOpenTcp} goto ${established}${family}`),
+      // The verdict for a published port also depends on interfaces, and is not cached.
+      ...(kind === "host" ? byFamily((family) => `ct status dnat ${isOpenTcp} goto tracked${family}`) : []),
+      ...caches.flatMap(({ rules }) => rules),
       ...hookRules,
       "meta pkttype { broadcast, multicast } ct direction original jump multicast",
       "ct state new tcp flags & syn == 0 jump pickUp",
@@ -121,7 +126,7 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
             "iif lo accept",
             // The host's table drops this copy by its priority, which the lookups would overwrite.
             `${isAdmitted} accept`,
-            ...families.map((family) => `${isUnrelatedCall(family)} accept`),
+            ...families.flatMap(unrelatedCalls).map((match) => `${match} accept`),
             ...hookRules,
             "ct direction reply accept",
             ...byFamily((f) => `goto local${f}`),
@@ -143,15 +148,20 @@ function unrelatedForwardRules(family: IpFamily): readonly string[] {
   const { ip } = nftKeywords(family);
   return [
     `ct status & dnat == 0 ${ip} saddr != @subjects${family} ${ip} daddr != @subjects${family} accept`,
-    `ct status dnat ${isUnrelatedCall(family)} accept`,
+    ...unrelatedCalls(family).map((match) => `ct status dnat ${match} accept`),
   ];
 }
 
-/** Matches a connection to an address of the host for which `judgeLocal` finds no subject. */
-function isUnrelatedCall(family: IpFamily): string {
-  const client = `ct original ${nftKeywords(family).ip} saddr`;
-  const port = `meta l4proto { ${portProtocols.join(", ")} } meta l4proto . ct original proto-dst`;
-  return `${client} != @subjects${family} ${port} != @clientPorts`;
+/**
+ * Match a connection to an address of the host for which `judgeLocal` finds no subject. nft needs the protocol to know the
+ * type of a tracked port, and a list of protocols would cost a lookup.
+ */
+function unrelatedCalls(family: IpFamily): readonly string[] {
+  const isOtherClient = `ct original ${nftKeywords(family).ip} saddr != @subjects${family}`;
+  const isOtherPort = "meta l4proto . ct original proto-dst != @clientPorts";
+  return ["udp", "tcp"].map(
+    (protocol) => `meta nfproto ipv${family} meta l4proto ${protocol} ${isOtherClient} ${isOtherPort}`,
+  );
 }
 
 /**

@@ -1,31 +1,47 @@
-// Lets the packets of a busy TCP connection pass with one lookup. An entry counts only for the revision of the table that
-// allowed it. It expires after a second, so that the flow log sees the connection again.
+// Lets the segments of established TCP connections pass with one lookup. A verdict depends only on the two addresses and
+// the server's port, so one entry serves all such connections, in both directions. It counts only for the revision of the
+// table that allowed it. It expires after a second, so that the flow log sees a long connection again.
 import type { IpFamily } from "../../../lib/base/ip.ts";
-import { chain, loadRevision } from "../../kernel/mod.ts";
+import { chain, hasMark, hex, loadRevision, marks } from "../../kernel/mod.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 
-/** Only one packet in so many makes an entry, so most short connections are spared that cost. */
+/** Only one packet in so many makes an entry, so a client that calls many ports once is mostly spared that cost. */
 const sampling = 16;
 
+/** For each tuple of connection tracking, matches the segments of connections in which it leads to the server. */
+const leadsToServer = {
+  original: `ct mark & ${hex(marks.reversed.value)} == 0`,
+  // The evaluation drops a SYN in such a connection.
+  reply: `${hasMark("ct", marks.reversed)} tcp flags & syn == 0`,
+} as const;
+
 /**
- * The chain `cachedFAMILY` for TCP segments without SYN, and its set. If the set is full, packets are evaluated as usual.
+ * The cache's set and chains, and the rules that lead established TCP there. If the set is full, packets are evaluated as usual.
  * @param evaluation the chain that returns only for a packet that may pass.
  */
-export function verdictCache(family: IpFamily, evaluation: string): readonly string[] {
+export function verdictCache(family: IpFamily, evaluation: string) {
   const { ip, address } = nftKeywords(family);
-  const key = `meta priority . ${ip} saddr . ${ip} daddr . th sport . th dport`;
-  const type = `classid . ${address} . ${address} . inet_service . inet_service`;
+  const type = `classid . ${address} . ${address} . inet_service`;
+  const isOpenTcp = `meta nfproto ipv${family} meta l4proto tcp ct state established meta pkttype host`;
   const clear = "meta priority set none";
-  return [
-    `set passed${family} { type ${type}; size 16384; flags dynamic,timeout; timeout 1s; }`,
-    chain(`cached${family}`, [
+
+  const chains = Object.entries(leadsToServer).map(([tuple, isClientFirst]) => {
+    const key = `meta priority . ct ${tuple} ${ip} saddr . ct ${tuple} ${ip} daddr . ct ${tuple} proto-dst`;
+    return chain(`cached_${tuple}${family}`, [
       loadRevision,
-      `${key} @passed${family} ${clear} accept`,
+      // nft needs the protocol to know the type of a tracked port.
+      `meta l4proto tcp ${key} @passed${family} ${clear} accept`,
       `${clear} jump ${evaluation}`,
       `numgen random mod ${sampling} != 0 accept`,
       loadRevision,
-      `add @passed${family} { ${key} }`,
+      // The evaluation may just have found that the connection is reversed.
+      `meta l4proto tcp ${isClientFirst} add @passed${family} { ${key} }`,
       clear,
-    ]),
-  ];
+    ]);
+  });
+
+  return {
+    declarations: [`set passed${family} { type ${type}; size 16384; flags dynamic,timeout; timeout 1s; }`, ...chains],
+    rules: Object.entries(leadsToServer).map(([tuple, match]) => `${isOpenTcp} ${match} goto cached_${tuple}${family}`),
+  };
 }

@@ -29,14 +29,16 @@ async function chainsIn(path: string): Promise<ReadonlySet<string>> {
   );
 }
 
-/** Only the last request and its response are this large. The small ones before them fill the cache of verdicts. */
+/** Only the last request and its response are this large. The small ones fill the cache of verdicts, on another connection. */
 const tracedPackets = ["tcp dport 8000", "tcp sport 8000", "udp dport 4789"].map((to) => `meta length 700-900 ${to}`);
 
 const requestsTo = (address: string) => `
-  const sizes = [...Array(200).fill(1), 700];
-  const socket = net.connect({ host: "${address}", port: 8000, noDelay: true });
-  const next = () => (sizes.length === 0 ? socket.end() : socket.write("x".repeat(sizes.shift())));
-  socket.on("connect", next).on("data", next);`;
+  const send = (sizes) => {
+    const socket = net.connect({ host: "${address}", port: 8000, noDelay: true });
+    const next = () => (sizes.length === 0 ? socket.end() : socket.write("x".repeat(sizes.shift())));
+    return socket.on("connect", next).on("data", next);
+  };
+  send(Array(200).fill(1)).on("finish", () => send([700]));`;
 
 function untilEchoes(from: string, address: string): Promise<unknown> {
   const client = ["timeout", "5", process.execPath, "--eval", requestsTo(address)];
@@ -51,6 +53,15 @@ function traceRequest(lab: TestLab, from: string, address: string): Promise<read
   ]);
   const send = () => succeeds("the client", () => inNamespace(from, process.execPath, "--eval", requestsTo(address)));
   return tracePackets(namespaces, { matches: tracedPackets, send });
+}
+
+/** A cached verdict expires after a second, which may be just before the traced request. */
+function traceCachedRequest(lab: TestLab, from: string, address: string): Promise<readonly Passage[]> {
+  return eventually("all tables have cached the verdict", async () => {
+    const traced = await traceRequest(lab, from, address);
+    const isCached = traced.every(({ rules }) => !rules.includes("goto original4"));
+    return isCached && traced;
+  });
 }
 
 function assertAtMost(passages: readonly Passage[], limit: { readonly hooks: number; readonly rules: number }): void {
@@ -87,9 +98,9 @@ test("the chains that always exist", async (t) => {
     // docs/decisions/network.md has these numbers.
     await t.test("few of them see a request on an open connection", async (t) => {
       await lab.ok(1, "network", "create", "-d", "overlay", "-o", "weft.direct=false", "front");
+      const echo = ["nc", "-ll", "-p", "8000", "-e", "cat"];
       const start = async (name: string, host: number, ...options: readonly string[]) => {
         const usual = ["--quiet", "--detach", "--no-resolve-image", "--constraint", `node.hostname==host${host}`];
-        const echo = ["nc", "-ll", "-p", "8000", "-e", "cat"];
         await lab.ok(1, "service", "create", "--name", name, ...usual, ...options, "toolbox", ...echo);
         return await taskNamespace(lab, host, name);
       };
@@ -101,14 +112,9 @@ test("the chains that always exist", async (t) => {
 
       await t.test("under a policy at both ends", async () => {
         await untilEchoes(api, db);
-        // A cached verdict expires after a second, which may be just before the traced request.
-        const passages = await eventually("both hosts have cached the verdict", async () => {
-          const traced = await traceRequest(lab, api, db);
-          const isCached = traced.every(({ rules }) => !rules.includes("goto original4"));
-          return isCached && traced;
-        });
+        const passages = await traceCachedRequest(lab, api, db);
         assert.equal(countOf(passages, "inet weft-policy forward"), 4);
-        assertAtMost(passages, { hooks: 42, rules: 78 });
+        assertAtMost(passages, { hooks: 48, rules: 88 });
       });
 
       await t.test(
@@ -126,7 +132,22 @@ test("the chains that always exist", async (t) => {
         const passages = await traceRequest(lab, lan(lab), address);
         assert.equal(countOf(passages, "ip filter FORWARD"), 2);
         assert.equal(countOf(passages, "ip weft-mesh input"), 1);
-        assertAtMost(passages, { hooks: 61, rules: 112 });
+        assertAtMost(passages, { hooks: 61, rules: 117 });
+      });
+
+      await t.test("under a policy on a bridge", async () => {
+        await lab.ok(1, "network", "create", "local");
+        const run = (name: string, label: string) =>
+          lab.ok(1, "run", "--detach", "--network=local", `--name=${name}`, `--label=${label}`, "toolbox", ...echo);
+        await run("cache", "weft.allow.from=app:8000");
+        await run("app", "weft.allow.to=cache:8000");
+        const app = await lab.ok(1, "inspect", "-f", "{{.NetworkSettings.SandboxKey}}", "app");
+        const cache = await lab.ok(1, "inspect", "-f", "{{.NetworkSettings.Networks.local.IPAddress}}", "cache");
+
+        await untilEchoes(app, cache);
+        const passages = await traceCachedRequest(lab, app, cache);
+        assert.equal(countOf(passages, "inet weft-policy forward"), 2);
+        assert.equal(countOf(passages, "inet weft-policy-copy forward"), 2);
       });
     });
 

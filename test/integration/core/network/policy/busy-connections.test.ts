@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import type { Socket } from "node:net";
 import { test } from "node:test";
 import { eventually } from "../../../../support/lab.ts";
 import { inOwnMachine, shell } from "../../../../support/network-world.ts";
@@ -39,6 +40,11 @@ const newFlowsTo = (address: string) => `
   console.log("sending");
   send(0);`;
 
+/** Exchanges enough packets for the table to cache its verdict. */
+async function keepBusy(socket: Socket | undefined): Promise<void> {
+  for (let count = 0; count < 200; count++) assert.equal(await echoes(socket), true);
+}
+
 async function flushRules(): Promise<void> {
   const tables = () => shell("nft list tables").split("\n").sort().join();
   const before = tables();
@@ -70,22 +76,49 @@ inOwnMachine(import.meta.filename, () => {
     });
   }
 
-  for (const [change, before, after] of [
-    ["a removed rule", { "weft.allow.from": "api:80" }, { "weft.allow.from": "api:81" }],
-    ["a first rule", {}, { "weft.allow.from": "none" }],
-    ["the end of an audit", { "weft.allow.from": "none", "weft.policy": "audit" }, { "weft.allow.from": "none" }],
-  ] as const) {
-    test(`no packet of a busy connection on an overlay passes after ${change}`, async () => {
+  for (const driver of ["bridge", "overlay"] as const) {
+    for (const [change, before, after] of [
+      ["a removed rule", { "weft.allow.from": "api:80" }, { "weft.allow.from": "api:81" }],
+      ["a first rule", {}, { "weft.allow.from": "none" }],
+      ["the end of an audit", { "weft.allow.from": "none", "weft.policy": "audit" }, { "weft.allow.from": "none" }],
+    ] as const) {
+      test(`${driver}: no packet of a busy connection passes after ${change}`, async () => {
+        await using world = await openPolicyWorld();
+        await world.network(driver, "net", 1);
+        await world.setServices({ api: { "weft.allow.to": "db" }, db: before });
+        const [api, db] = [await world.task("api", "net"), await world.task("db", "net")];
+        using _server = await serve(world.kernel, db, { ports: [80] });
+        const socket = await connect(world.kernel, api, db.ip, 80);
+        using _socket = { [Symbol.dispose]: () => void socket?.destroy() };
+        await keepBusy(socket);
+        await world.setServices({ db: after });
+        assert.equal(await echoes(socket), false);
+      });
+    }
+
+    test(`${driver}: a busy connection keeps none open to another port, from another client, or the other way`, async () => {
       await using world = await openPolicyWorld();
-      await world.network("overlay", "net", 1);
-      await world.setServices({ api: { "weft.allow.to": "db" }, db: before });
-      const [api, db] = [await world.task("api", "net"), await world.task("db", "net")];
-      using _server = await serve(world.kernel, db, { ports: [80] });
-      const socket = await connect(world.kernel, api, db.ip, 80);
-      using _socket = { [Symbol.dispose]: () => void socket?.destroy() };
-      for (let count = 0; count < 200; count++) assert.equal(await echoes(socket), true);
-      await world.setServices({ db: after });
-      assert.equal(await echoes(socket), false);
+      await world.network(driver, "net", 1);
+      await world.setServices({ api: {}, job: {}, db: { "weft.allow.from": "api,job" } });
+      const [api, job, db] = [
+        await world.task("api", "net"),
+        await world.task("job", "net"),
+        await world.task("db", "net"),
+      ];
+      using stack = new DisposableStack();
+      for (const server of [api, db]) stack.use(await serve(world.kernel, server, { ports: [80, 81] }));
+      const open = async (from: Member, to: Member, port: number) =>
+        stack.adopt(await connect(world.kernel, from, to.ip, port), (socket) => socket?.destroy());
+      const [busy, second] = [await open(api, db, 80), await open(api, db, 80)];
+      const revoked = [await open(api, db, 81), await open(job, db, 80), await open(db, api, 80)];
+      for (const socket of revoked) await keepBusy(socket);
+
+      await world.setServices({ db: { "weft.allow.from": "api:80", "weft.allow.to": "none" } });
+      for (const socket of revoked) {
+        await keepBusy(busy);
+        assert.equal(await echoes(socket), false);
+      }
+      assert.equal(await echoes(second), true);
     });
   }
 
