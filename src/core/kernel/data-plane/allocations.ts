@@ -247,8 +247,8 @@ export const nftTables = {
     leaving: { hook: "postrouting", priority: 2_000_000_000, purpose: "Drops frames that would leave unencrypted" },
   } },
   doctor: { name: "weft-doctor-", where: ["host"], when: "while a path or the links are tested", chains: {
-    in: { hook: "prerouting", priority: -400, purpose: "Counts frames" },
-    out: { hook: "postrouting", priority: 400, purpose: "Counts frames" },
+    arriving: { hook: "prerouting", priority: -400, purpose: "Counts frames" },
+    departing: { hook: "postrouting", priority: 400, purpose: "Counts frames" },
   } },
   firewallProbe: { name: "weft-probe", where: ["host"], when: "while a command tests whether the firewall closes a port", chains: {
     untranslated: { type: "nat", hook: "prerouting", priority: dstnat - 20, when: "while an upgrade or a take-over tests its ports", purpose: "Keeps the test packets from being translated" },

@@ -82,7 +82,7 @@ function counterTable({ address, portHostOrder }: DataPath): NftTable {
     name: `${nftTables.doctor.name}links`,
     body: nftLines([
       `set sent { type ipv${familyOf(address)}_addr; size 1024; flags dynamic; }`,
-      baseChain(nftTables.doctor, "out", [
+      baseChain(nftTables.doctor, "departing", [
         ...probeMatches.map((match) => `udp dport ${portHostOrder} ${match} return`),
         `udp dport ${portHostOrder} add @sent { ${family} daddr counter }`,
       ]),

@@ -76,8 +76,8 @@ function body({ family, peer, port, isSealed: isEncrypted, inner }: Counted): st
     `set ${sourcesSet} { type ${family === "ip" ? "ipv4_addr" : "ipv6_addr"}; size 64; flags dynamic; }`,
     "counter leaving { }",
     "counter coming { }",
-    baseChain(nftTables.doctor, "out", [count("daddr", "leaving")]),
-    baseChain(nftTables.doctor, "in", [count("saddr", "coming"), unexpected]),
+    baseChain(nftTables.doctor, "departing", [count("daddr", "leaving")]),
+    baseChain(nftTables.doctor, "arriving", [count("saddr", "coming"), unexpected]),
   ]);
 }
 
