@@ -155,7 +155,8 @@ test("overlays beside a worker's own networks", { timeout: 900_000 }, async (t) 
       );
       await assertRefused(lab.docker(worker, "network", "connect", name, "member"), /not manually attachable/);
       await assertRefused(lab.docker(worker, "network", "disconnect", name, "member"), /not found/);
-      await assertRefused(weftOn(lab, worker, "network", "inspect", name), /not found|no /);
+      // A name that has only digits may also mean a port.
+      await assertRefused(weftOn(lab, worker, "network", "inspect", name), /not found|no |is not published/);
       assert.equal(await lab.ok(worker, "ps", "-q", "-f", `network=${name}`), "");
       await lab.ok(worker, "stop", "member");
       await assertRefused(lab.docker(worker, "network", "rm", name), /not found/);
