@@ -3,7 +3,7 @@ import type { NetworkReading } from "../../lib/wire/gen/node_networks_pb.ts";
 /** One host's reading of a network. */
 export interface HostReading {
   readonly node: string;
-  readonly reading: Pick<NetworkReading, "layout" | "members" | "frontends" | "unreadContainers">;
+  readonly reading: Pick<NetworkReading, "layout" | "members" | "frontends" | "unreadContainers" | "joinProblem">;
 }
 
 /** Gives a host's name for its end of the tunnels, or else that address. */

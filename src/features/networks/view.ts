@@ -76,7 +76,10 @@ export function viewOf(facts: ViewFacts, records?: SwarmRecords): Omit<NetworkVi
   // A task's own kernel may not have been read.
   const named = [...addresses, ...recorded.flatMap(({ backends }) => backends)].filter(({ container }) => container);
   const hostOf = new Map(named.map(({ container, node }) => [container, node]));
-  const differences = [...summary.differences, ...ofAddresses, ...ofFrontends];
+  const ofJoins = hosts.flatMap(({ node, reading: { joinProblem } }) =>
+    joinProblem === undefined ? [] : { node, text: `it has not joined the network: ${joinProblem}` },
+  );
+  const differences = [...summary.differences, ...ofJoins, ...ofAddresses, ...ofFrontends];
 
   return {
     ...summary,

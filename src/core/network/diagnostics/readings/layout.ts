@@ -34,13 +34,12 @@ export async function readLayout(
   if (configOnly) return undefined;
 
   if (driver === "overlay") {
-    const { problem } = sources.joinGateways.stateOn(network.id);
-    if (problem !== undefined) layout.faults.push(`it has not fully joined the network: ${problem}`);
-
     const { dataPath } = sources.swarm();
-    if (dataPath === undefined || endpoints.length === 0) return problem === undefined ? undefined : layout;
+    if (dataPath === undefined || endpoints.length === 0) return undefined;
     addOverlayLinks(layout, sources, { network, dataPath });
     await addTransport(layout, sources, { network, dataPath, hostLinks });
+    const { problem } = sources.joinGateways.stateOn(network.id);
+    if (problem !== undefined) layout.faults.push(`it has not fully joined the network: ${problem}`);
     return layout;
   }
 

@@ -66,8 +66,10 @@ export function openNetworkReader(sources: ReadingSources): NetworkReader {
       const meshPorts = await readMeshPorts(sources, new Set([...serviceIds, ...known]), signal);
       const network = catalogue.network(networkId);
       const layout = network && (await readLayout(sources, network, readHostLinks(sources)));
-      if (network === undefined || layout === undefined)
-        return create(NetworkReadingSchema, { frontends: [...meshPorts] });
+      if (network === undefined || layout === undefined) {
+        const joinProblem = sources.joinGateways.stateOn(networkId).problem;
+        return create(NetworkReadingSchema, { frontends: [...meshPorts], joinProblem });
+      }
 
       const members = await readMembers(sources, { network, layout }, signal);
       const { frontends: virtualIps, unreadContainers } = await readVirtualIps(sources, network, signal);

@@ -272,7 +272,7 @@ test("hosts and a LAN join an overlay", { timeout: 900_000 }, async (t) => {
       const options = ["--subnet", "10.7.0.0/30", "-o", `weft.connect-lan=${lan}`];
       await lab.ok(1, "network", "create", "-d", "overlay", ...options, "small");
       await eventually("inspect names it", async () =>
-        /host\d.* it has not fully joined the network/.test(
+        /host\d.* it has not joined the network: .*no available/.test(
           (await weftOn(lab, 1, "network", "inspect", "small")).output,
         ),
       );
