@@ -33,7 +33,7 @@ export class ServiceDirectory {
   }
 
   all(): readonly Service[] {
-    return this.#services.values().toArray();
+    return this.#services.values().toArray().sort(byId);
   }
 
   set(id: string, service: Service | undefined): void {
@@ -46,7 +46,7 @@ export class ServiceDirectory {
     const names = new Map<TraefikView | undefined, SharedNames>();
     let sets: readonly ProxySet[] | undefined;
     const proxySets = () => {
-      sets ??= services.find(byRole, "proxies").flatMap((service) => proxySetOf(service) ?? []);
+      sets ??= this.#find(byRole, "proxies").flatMap((service) => proxySetOf(service) ?? []);
       return sets;
     };
     return {
@@ -56,14 +56,19 @@ export class ServiceDirectory {
       traefikNames: (view) => names.getOrInsertComputed(view, () => this.#namesOf(view, proxySets())),
       routedOn: (id) => services.count(byRole, `routed on ${id}`),
       serviceOf: (id) => services.get(id),
-      servicesLinked: (link) => services.find(linksOf, link),
+      servicesLinked: (link) => this.#find(linksOf, link),
     };
+  }
+
+  /** An index's own order depends on earlier changes, also on refused ones. Routes must follow from the services alone. */
+  #find(index: KeysOf<Service>, key: string): readonly Service[] {
+    return this.#services.find(index, key).toSorted(byId);
   }
 
   #namesOf(view: TraefikView | undefined, sets: readonly ProxySet[]): SharedNames {
     const annotationsOf = (services: readonly Service[]) => services.flatMap(({ spec }) => spec?.annotations ?? []);
     if (view === undefined) {
-      return new SharedNames((name) => annotationsOf(this.#services.find(linksOf, name)).map(({ labels }) => labels));
+      return new SharedNames((name) => annotationsOf(this.#find(linksOf, name)).map(({ labels }) => labels));
     }
     // The last tasks of a removed set get a new view each time, which is not worth an index.
     if (!sets.some((set) => set.view === view)) return view.namesOf(() => annotationsOf(this.all()));
@@ -72,7 +77,7 @@ export class ServiceDirectory {
     const index = this.#byTraefikName.getOrInsertComputed(view, () => ({ spec }) => {
       return spec?.annotations === undefined ? [] : traefikLinks(view.apply(spec.annotations).labels).provided;
     });
-    return view.namesOf((name) => annotationsOf(this.#services.find(index, name)));
+    return view.namesOf((name) => annotationsOf(this.#find(index, name)));
   }
 
   #dropIndexesExcept(sets: readonly ProxySet[]): void {
@@ -82,6 +87,10 @@ export class ServiceDirectory {
       this.#byTraefikName.delete(view);
     }
   }
+}
+
+function byId(one: Service, other: Service): number {
+  return one.id < other.id ? -1 : 1;
 }
 
 export function namedSecretOf(secret: Secret | undefined): NamedSecret | undefined {

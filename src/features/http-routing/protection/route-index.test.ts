@@ -7,7 +7,7 @@ import { defaultSettings } from "../haproxy/settings.ts";
 import { proxyService } from "../proxy-service.ts";
 import { withRules } from "../proxy-sets.ts";
 import { defaultTraefik } from "../traefik-settings/model.ts";
-import { RouteIndex } from "./route-index.ts";
+import { hostsOf, RouteIndex } from "./route-index.ts";
 import { preloadRouting, routingIn } from "./routing.ts";
 import { routingAmong } from "./testing.ts";
 
@@ -39,6 +39,27 @@ test("a service is read again only when those that define its middleware stop ag
   assert.equal(first?.routes[0]?.isServed, true);
   assert.equal(accessBeside(routed("other", { host: "renamed" })), first);
   assert.equal(accessBeside(routed("other", { user: "bob" }))?.routes[0]?.isServed, false);
+});
+
+test("a change that was only assumed leaves the order of the routers that lead to a service", () => {
+  const callerOf = (name: string) =>
+    serviceOf(name, {
+      [`traefik.http.routers.${name}.rule`]: `Host(\`${name}.example\`)`,
+      [`traefik.http.routers.${name}.service`]: "app",
+    });
+  const app = serviceOf("app", { "traefik.http.services.app.loadbalancer.server.port": "80" });
+  const { routes, networkOf } = routingAmong([proxies, app, callerOf("first"), callerOf("second")]);
+  const hostsOfApp = () => {
+    routes.refresh(networkOf);
+    return routes.around({ names: ["app"], hosts: [] }).flatMap(hostsOf);
+  };
+  assert.deepEqual(hostsOfApp(), ["first.example", "second.example"]);
+
+  {
+    using _removed = routes.assume(new Map([["first", undefined]]));
+    assert.deepEqual(hostsOfApp(), ["second.example"]);
+  }
+  assert.deepEqual(hostsOfApp(), ["first.example", "second.example"]);
 });
 
 test("many services are preloaded in turns, after which none is read again", async (t) => {
