@@ -59,11 +59,23 @@ class Packer {
     // Sockets cannot be stored in an archive.
     if (kind === undefined) return;
     if (kind === "file") this.#packFile(path, name);
-    else this.#header(path, kind === "directory" ? `${name}/` : name, stat, kind);
-    if (kind !== "directory") return;
+    else if (kind === "directory") this.#packDirectory(path, name, stat);
+    else if (!this.#packAsLink(path, name, stat)) this.#header(path, name, stat, kind);
+  }
+
+  #packDirectory(path: string, name: string, stat: Stats): void {
+    this.#header(path, `${name}/`, stat, "directory");
     for (const child of readDirectory(path)) {
       this.pack(path === "/" ? `/${child}` : `${path}/${child}`, `${name}/${child}`);
     }
+  }
+
+  /** Packs a further name of a file that is in the archive already. @returns false if this is its first name. */
+  #packAsLink(path: string, name: string, stat: Stats): boolean {
+    const first = stat.nlink > 1 ? this.#linked.getOrInsert(`${stat.dev}:${stat.ino}`, name) : name;
+    if (first === name) return false;
+    this.#header(path, name, stat, "link", first);
+    return true;
   }
 
   #header(path: string, name: string, stat: Stats, kind: TarKind, linkName = ""): void {
@@ -98,14 +110,7 @@ class Packer {
     }
     try {
       const stat = fstatSync(fd);
-      if (!stat.isFile()) return;
-      const key = `${stat.dev}:${stat.ino}`;
-      const first = stat.nlink > 1 ? this.#linked.get(key) : undefined;
-      if (first !== undefined) {
-        this.#header(path, name, stat, "link", first);
-        return;
-      }
-      if (stat.nlink > 1) this.#linked.set(key, name);
+      if (!stat.isFile() || this.#packAsLink(path, name, stat)) return;
       this.#header(path, name, stat, "file");
       this.#contents(fd, stat.size);
     } finally {

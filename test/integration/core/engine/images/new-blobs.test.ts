@@ -68,9 +68,10 @@ test("new blobs", { timeout: 300_000 }, async (t) => {
     for (const size of [0, 1, 512, 65_536, 65_537, 3_000_000])
       writeFileSync(join(layer, `a/${size}`), randomBytes(size));
     writeFileSync(join(layer, "a.b"), "sorted after a directory's files", { mode: 0o4755 });
-    linkSync(join(layer, "a/1"), join(layer, "second-name"));
     symlinkSync("/etc/passwd", join(layer, "link"));
     execFileSync("mkfifo", [join(layer, "pipe")]);
+    execFileSync("mknod", [join(layer, "device"), "b", "300", "70000"]);
+    for (const name of ["a/1", "link", "pipe"]) linkSync(join(layer, name), join(layer, `${name}-again`));
     setXattr(join(layer, "a/512"), "user.left-out", Buffer.from("x"));
     // Older versions of containerd add the names that the host has for the owners.
     execFileSync("chown", ["-hR", "54321:54321", layer]);
@@ -89,4 +90,15 @@ test("a committed blob is whole after a power cut", async () => {
   const content = randomBytes(1 << 20);
   const { digest } = await store(await leased(world.containerd), content);
   assert.ok(readFileSync(blobFileIn(join(disk.afterPowerCut(), contentStore), digest)).equals(content));
+});
+
+test("a blob that does not fit on the disk is refused, and takes no space", async () => {
+  using disk = openDisk();
+  await using world = await openImagesWorld({}, disk.directory);
+  const containerd = await leased(world.containerd);
+  await assert.rejects(store(containerd, Buffer.alloc(maxBytes, "x")), /no space left on device/);
+
+  const content = randomBytes(16 << 20);
+  const { digest } = await store(containerd, content);
+  assert.ok(content.equals(await readBlob(containerd, digest, maxBytes)));
 });
