@@ -105,6 +105,7 @@ export interface Kernel {
    * Calls `listener` on a later tick when an address of the namespace that other hosts can reach, or the way to them,
    * may have changed. The listener has to check again by itself, which lists all links. So it need not be called for the
    * addresses and routes of Weft's bridges on the host, of which there may be thousands.
+   * A listener that throws a {KernelError} is called again after a second, also by the three methods below.
    *
    * @param isWanted if given, it decides about all addresses, and the listener needs no calls for routes.
    */

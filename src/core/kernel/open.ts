@@ -38,6 +38,7 @@ import { findLink } from "./links.ts";
 import { type DnsChains, type KernelObject, type ListedRule, type Netns, type NftTable, nsKey } from "./model.ts";
 import { type KernelFeature, loadModules } from "./modules.ts";
 import { listenToPacketLog } from "./netlink/nflog.ts";
+import { RetryingListener } from "./netlink/retrying-listener.ts";
 import { decodeNeighbourLink, getRoute } from "./netlink/route.ts";
 import { decodeListedRule, dumpRules } from "./netlink/rule.ts";
 import { openNetlink } from "./netlink/socket.ts";
@@ -116,6 +117,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     queueCounters: (linkIndex) => readQueueCounters(this.#namespaces.get("host").route(), linkIndex),
   };
   readonly #log: Log;
+  readonly #clock: Clock;
   readonly #namespaces: Namespaces;
   readonly #low: LowDescriptors;
   readonly #nft: NftContexts;
@@ -135,6 +137,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     low: LowDescriptors,
   ) {
     this.#log = log;
+    this.#clock = clock;
     this.#namespaces = new Namespaces(namespaceNotes);
     this.#low = low;
     this.#nft = new NftContexts(this.#namespaces, low);
@@ -305,19 +308,26 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   watchAddresses(ns: Netns, listener: () => void, isWanted?: AddressFilter): Disposable {
     const isIgnoredLink: OwnBridges["has"] = (index, change) => ns === "host" && this.#ownBridges.has(index, change);
-    return this.#inside(ns, () => watchAddressChanges(listener, { isWanted, isIgnoredLink }));
+    return this.#watch(ns, (notify) => watchAddressChanges(notify, { isWanted, isIgnoredLink }), listener);
   }
 
   watchRules(ns: Netns, listener: () => void): Disposable {
-    return this.#inside(ns, () => watchRuleChanges(listener));
+    return this.#watch(ns, watchRuleChanges, listener);
   }
 
   watchForwarding(ns: Netns, listener: () => void): Disposable {
-    return this.#inside(ns, () => watchForwardingChanges(listener));
+    return this.#watch(ns, watchForwardingChanges, listener);
   }
 
   watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable {
-    return this.#inside(ns, () => watchLinkChanges(isWanted, listener));
+    return this.#watch(ns, (notify) => watchLinkChanges(isWanted, notify), listener);
+  }
+
+  #watch(ns: Netns, start: (notify: () => void) => Disposable, listener: () => void): Disposable {
+    const watching = new DisposableStack();
+    const retrying = watching.use(new RetryingListener(listener, { clock: this.#clock, log: this.#log }));
+    watching.use(this.#inside(ns, () => start(() => retrying.call())));
+    return watching;
   }
 
   watchPacketLog(ns: Netns, group: number, listener: PacketLogListener): Disposable {
