@@ -4,7 +4,7 @@ import { EngineError, messageOf } from "../../../lib/base/errors.ts";
 import { contains, type IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { KeyedLoop } from "../../../lib/base/reconcile.ts";
-import type { Kernel, Netns } from "../../kernel/mod.ts";
+import type { Kernel, Netns, RouteInfo } from "../../kernel/mod.ts";
 import type { PeerResolver, PeerResolverOptions, PeerResolvers } from "../dns/peer-resolver.ts";
 import type { HostBridges } from "../firewall/host-bridges.ts";
 import { nodeSandboxName } from "../labels/policy-rules.ts";
@@ -71,8 +71,6 @@ export class JoinGateways implements AsyncDisposable {
   #wanted = new Map<string, JoinGateway>();
   readonly #opened = new Map<string, Opened>();
   #watchingRoutes: Disposable | undefined;
-  /** The result of `#otherRoutes` at the last change of the host's routes. */
-  #knownRoutes: ReturnType<Kernel["routes"]> | undefined;
 
   constructor(deps: JoinGatewaysDeps) {
     this.#deps = deps;
@@ -146,15 +144,15 @@ export class JoinGateways implements AsyncDisposable {
     for (const { resolver } of this.#opened.values()) resolver?.server.handOver();
   }
 
-  /** Each gateway changes the host's routes too, and that concerns no other. */
+  /** A route concerns only the gateways that it overlaps. The loop tries those again until it has gone. */
   #followRoutes(): void {
     const routes = this.#otherRoutes();
-    if (!isDeepStrictEqual(routes, this.#knownRoutes)) this.#loop.mark(this.#wanted.keys());
-    this.#knownRoutes = routes;
+    const overlapped = this.#wanted.values().filter(({ network }) => overlapOf(this.#withAllNodes(network), routes));
+    this.#loop.mark(overlapped.map(({ id }) => id));
   }
 
   /** The host's routes, without those to joined networks. */
-  #otherRoutes() {
+  #otherRoutes(): readonly RouteInfo[] {
     return this.#deps.kernel.routes("host").filter(({ link }) => !isJoinLink(link));
   }
 
@@ -173,7 +171,7 @@ export class JoinGateways implements AsyncDisposable {
     const opened = this.#opened.getOrInsert(id, { networkId });
     const sandbox = containers.sandbox(id) ?? (await containers.openSandbox(requestOf(gateway), signal));
 
-    const overlap = this.#overlapOf(network);
+    const overlap = overlapOf(network, this.#otherRoutes());
     if (overlap !== undefined) {
       await this.#disconnect(id, opened, signal);
       throw new EngineError("conflict", overlap);
@@ -194,14 +192,6 @@ export class JoinGateways implements AsyncDisposable {
     const isInLan = (address: IpAddress) => network.lan.some((subnet) => contains(subnet, address));
     const others = [...this.#deps.policy.hostAddresses()].filter(isInLan);
     return { ...network, nodes: [...new Set([...network.nodes, ...others])].sort((a, b) => a.localeCompare(b)) };
-  }
-
-  /** A node may get the LAN's route to the network too, as by DHCP. That one leads to the same containers. */
-  #overlapOf(network: JoinedNetwork): string | undefined {
-    const routes = this.#otherRoutes().filter(({ gateway }) => !network.nodes.some((node) => node === gateway));
-    const host = { name: "this host", routes: routes.map(({ destination }) => destination) };
-    const overlap = findOverlap(network.subnets, host);
-    return overlap && `${overlap.text}. ${adviseRenumbering(network.name, overlap.subnet)}`;
   }
 
   async #connect(
@@ -260,6 +250,14 @@ export class JoinGateways implements AsyncDisposable {
     await this.#deps.containers.closeSandbox(id, signal);
     this.#opened.delete(id);
   }
+}
+
+/** A node may get the LAN's route to the network too, as by DHCP. That one leads to the same containers. */
+function overlapOf(network: JoinedNetwork, hostRoutes: readonly RouteInfo[]): string | undefined {
+  const routes = hostRoutes.filter(({ gateway }) => !network.nodes.some((node) => node === gateway));
+  const host = { name: "this host", routes: routes.map(({ destination }) => destination) };
+  const overlap = findOverlap(network.subnets, host);
+  return overlap && `${overlap.text}. ${adviseRenumbering(network.name, overlap.subnet)}`;
 }
 
 function requestOf({ id, hostname, network }: JoinGateway): SandboxRequest {
