@@ -31,7 +31,7 @@ import { exitLink, isAdmitted } from "../firewall/obey-input.ts";
 import { portProtocols, type Side, sides } from "../labels/policy-rules.ts";
 import { firstEphemeralPort } from "./flows/open-connections.ts";
 import { flowReportRules, silentReportRules } from "./flows/report-rules.ts";
-import { verdictCache } from "./verdict-cache.ts";
+import { isOpenTcp, verdictCache } from "./verdict-cache.ts";
 
 export const policyTableName = nftTables.policy.name;
 
@@ -44,8 +44,6 @@ type Check = Side | "multicast";
 
 const families = [4, 6] as const;
 const tuples = ["original", "reply"] as const;
-
-const isOpenTcp = "tcp flags & syn == 0 ct state established meta pkttype host";
 
 /** A new element in one of these can only allow more. Each address that the resolver learns adds some. */
 const allowingSets = ["exact4", "exact6", "members", "single", "icmpLists", "anyPort"];
@@ -110,7 +108,6 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
     ]),
     baseChain(nftTables.policy, "forward", [
       ...(kind === "host" ? families.flatMap(unrelatedForwardRules) : []),
-      // Most packets are of this kind, for which the rules in between do nothing.
       // The verdict for a published port also depends on interfaces, and is not cached.
       ...(kind === "host" ? byFamily((family) => `ct status dnat ${isOpenTcp} goto tracked${family}`) : []),
       ...caches.flatMap(({ rules }) => rules),

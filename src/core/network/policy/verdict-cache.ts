@@ -8,6 +8,9 @@ import { nftKeywords } from "../firewall/nft-keywords.ts";
 /** Only one packet in so many makes an entry, so a client that calls many ports once is mostly spared that cost. */
 const sampling = 16;
 
+/** Most packets are of this kind, and need none of the hook's rules before their evaluation. */
+export const isOpenTcp = "meta l4proto tcp ct state established meta pkttype host";
+
 /** For each tuple of connection tracking, matches the segments of connections in which it leads to the server. */
 const leadsToServer = {
   original: `ct mark & ${hex(marks.reversed.value)} == 0`,
@@ -22,7 +25,6 @@ const leadsToServer = {
 export function verdictCache(family: IpFamily, evaluation: string) {
   const { ip, address } = nftKeywords(family);
   const type = `classid . ${address} . ${address} . inet_service`;
-  const isOpenTcp = `meta nfproto ipv${family} meta l4proto tcp ct state established meta pkttype host`;
   const clear = "meta priority set none";
 
   const chains = Object.entries(leadsToServer).map(([tuple, isClientFirst]) => {
@@ -42,6 +44,8 @@ export function verdictCache(family: IpFamily, evaluation: string) {
 
   return {
     declarations: [`set passed${family} { type ${type}; size 16384; flags dynamic,timeout; timeout 1s; }`, ...chains],
-    rules: Object.entries(leadsToServer).map(([tuple, match]) => `${isOpenTcp} ${match} goto cached_${tuple}${family}`),
+    rules: Object.entries(leadsToServer).map(
+      ([tuple, match]) => `meta nfproto ipv${family} ${isOpenTcp} ${match} goto cached_${tuple}${family}`,
+    ),
   };
 }

@@ -5,8 +5,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { test } from "node:test";
+import { policyTableName } from "../../../../../src/core/network/policy/filter-table.ts";
 import { eventually } from "../../../../support/lab.ts";
-import { inOwnMachine, shell } from "../../../../support/network-world.ts";
+import { hostIp, inOwnMachine, shell } from "../../../../support/network-world.ts";
 import { connect, echoes, type Member, openPolicyWorld, outside, serve } from "../../../../support/policy-world.ts";
 
 const rounds = 10;
@@ -121,6 +122,22 @@ inOwnMachine(import.meta.filename, () => {
       assert.equal(await echoes(second), true);
     });
   }
+
+  test("no verdict for a published port is cached, not even by the segments of handshakes", async () => {
+    await using world = await openPolicyWorld();
+    await world.network("bridge", "net", 1);
+    const publish = [
+      { protocol: "tcp", containerPort: 80, hostAddress: undefined, hostPortFirst: 8080, hostPortLast: 8080 } as const,
+    ];
+    const web = await world.run("web", "net", { "weft.allow.clients": "any" }, { publish });
+    using _server = await serve(world.kernel, web, { ports: [80] });
+    for (let count = 0; count < 200; count++) {
+      const socket = await connect(world.kernel, world.outside, hostIp, 8080);
+      assert.equal(await echoes(socket), true);
+      socket?.destroy();
+    }
+    assert.doesNotMatch(shell(`nft list set inet ${policyTableName} passed4`), /elements/);
+  });
 
   for (const event of ["restarts", "flushes of nftables"] as const) {
     test(`a connection that an address range allows outlives ${event}`, async () => {
