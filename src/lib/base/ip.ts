@@ -288,10 +288,10 @@ function formatIpv6(bytes: Uint8Array): IpAddress {
   return `${hex(words.slice(0, best.start))}::${hex(words.slice(best.start + best.length))}` as IpAddress;
 }
 
-/** RFC 1918, RFC 6598 and RFC 4193. */
 /** Parsed at the first use, because compiling Node's pattern for IPv6 would delay the start of each command. */
 let privateRanges: readonly Cidr[] | undefined;
 
+/** RFC 1918, RFC 6598 and RFC 4193. */
 export function isPrivate(address: IpAddress): boolean {
   privateRanges ??= ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"].map(parseCidr);
   return privateRanges.some((range) => contains(range, address));
