@@ -1,10 +1,10 @@
 // Weft's own records that are stored as secrets or configs, so that every release encrypts, copies and saves them.
-import { type View } from "../state/draft.ts";
-import { type Index, indexOf } from "../state/indexes.ts";
 import { create } from "@bufbuild/protobuf";
 import { Secret as SecretValue } from "../../../lib/base/secret.ts";
 import type { Config, Secret } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { SecretSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
+import type { View } from "../state/draft.ts";
+import { type Index, indexOf } from "../state/indexes.ts";
 import { managersOnlyLabel } from "../state/managers-only.ts";
 import type { ServiceControl } from "../swarm.ts";
 

@@ -77,7 +77,7 @@ test("weftd killed with -9 after every kind of step", async (t) => {
       await clear(lab);
       await killAndStart(lab, {});
       const clean = await inventory(lab);
-      const kinds = [...new Set(await readTrace(trace))].sort();
+      const kinds = [...new Set(await readTrace(trace))].sort((a, b) => a.localeCompare(b));
       console.log(`kinds of steps, ${kinds.length}: ${kinds.join(" ")}`);
       assert.ok(kinds.length >= 20, "every room's plans are traced");
 

@@ -49,7 +49,7 @@ async function createObjects(lab: TestLab, weft: Weft): Promise<void> {
 
 async function runningTasksOf(lab: TestLab, ...services: readonly string[]): Promise<readonly string[]> {
   const lines = await lab.ok(1, "service", "ps", "--format={{.ID}} {{.CurrentState}}", ...services);
-  return [...lines.matchAll(/^(\w+) Running/gm)].map(([, id = ""]) => id).sort();
+  return [...lines.matchAll(/^(\w+) Running/gm)].map(([, id = ""]) => id).sort((a, b) => a.localeCompare(b));
 }
 
 function updateStateOf(lab: TestLab, service: string): Promise<string> {
@@ -67,7 +67,9 @@ async function readAddresses(lab: TestLab): Promise<readonly string[]> {
   );
   const ofService = "{{.Spec.Name}}{{range .Endpoint.VirtualIPs}} {{.Addr}}{{end}}";
   const services = await linesOf(1, "service", "ls", "-q");
-  return [...ofContainers.flat(), ...(await linesOf(1, "service", "inspect", "-f", ofService, ...services))].sort();
+  return [...ofContainers.flat(), ...(await linesOf(1, "service", "inspect", "-f", ofService, ...services))].sort(
+    (a, b) => a.localeCompare(b),
+  );
 }
 
 /** Runs `act` while each namespace sends requests to its URLs. `more` waits for further requests of all. */
