@@ -92,17 +92,9 @@ test("outages are shown in all views, with their causes", { timeout: 900_000 }, 
     await untilRuns(1, "front");
 
     await lab.ok(1, "service", "scale", "--detach", "cache=0");
-    await lab.ok(
-      1,
-      "service",
-      "update",
-      "--detach",
-      "--constraint-rm",
-      on(1)[1] ?? "",
-      "--constraint-add",
-      on(2)[1] ?? "",
-      "backend",
-    );
+    // A task that starts beside its predecessor cannot have its slot's address.
+    const move = ["--constraint-rm", on(1)[1] ?? "", "--constraint-add", on(2)[1] ?? "", "--update-order=start-first"];
+    await lab.ok(1, "service", "update", "--detach", ...move, "backend");
     const [refuser = ""] = await containersOn(2, "api");
     const [pid, name = ""] = (await lab.ok(2, "inspect", "--format", "{{.State.Pid}} {{.Name}}", refuser)).split(" ");
     const rule = "tcp dport 80 tcp flags & (syn | ack) == syn numgen random mod 100 < 40 reject with tcp reset";
