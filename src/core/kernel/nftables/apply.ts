@@ -1,4 +1,5 @@
 import { randomInt } from "node:crypto";
+import { fallbackIf } from "../../../lib/base/missing.ts";
 import { errno } from "../ffi/errno.ts";
 import { isNotFound, KernelError } from "../kernel.ts";
 import { type NftElement, type NftTable, objectKey } from "../model.ts";
@@ -9,7 +10,7 @@ import type { NftContexts } from "./contexts.ts";
 import { elementsInListing } from "./listing.ts";
 import { presentElements } from "./present-elements.ts";
 import { whileUnready } from "./ready-marker.ts";
-import { canonicalKey, elementId, tableComment, tableId, tableIdOf, transaction } from "./script.ts";
+import { canonicalKey, elementId, setIdOf, tableComment, tableId, tableIdOf, transaction } from "./script.ts";
 import { commentOf } from "./tables.ts";
 
 /** So often a step looks at the kernel, and sends its transaction. */
@@ -74,7 +75,14 @@ export class NftApplier {
       } catch (error) {
         if (!(error instanceof KernelError)) throw error;
         const present = await presentElements(nft, work, (table) => context.elementsOf(step.ns, table));
-        const second = transaction({ ...work, removeElements: present }, kept, isThere, seed);
+        const scriptWith = (inherited: readonly NftElement[]) =>
+          transaction({ ...work, removeElements: present }, [...inherited, ...kept], isThere, seed);
+
+        // An inherited range may overlap a new one. The elements of the other sets need not go with it.
+        const apart = inOtherSets(carried, [...step.ensureElements, ...kept]);
+        if (apart.length > 0 && (await isAccepted(nft.run(describeStep(step), scriptWith(apart))))) return;
+
+        const second = scriptWith([]);
         // A signal may interrupt libnftables while it waits for the response. Then the query is repeated.
         if (second === script && error.errno !== errno.EINTR) throw error;
         if (second !== "") await nft.run(describeStep(step), second);
@@ -157,4 +165,14 @@ export class NftApplier {
       return isOutdated ? found : [];
     });
   }
+}
+
+/** The elements of the sets that have none of `others`. */
+function inOtherSets(elements: readonly NftElement[], others: readonly NftElement[]): readonly NftElement[] {
+  const taken = new Set(others.map(setIdOf));
+  return elements.filter((element) => !taken.has(setIdOf(element)));
+}
+
+function isAccepted(running: Promise<unknown>): Promise<boolean> {
+  return running.then(() => true, fallbackIf((error) => error instanceof KernelError)(false));
 }

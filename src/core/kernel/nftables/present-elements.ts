@@ -6,7 +6,7 @@ import type { NftElement, NftTable } from "../model.ts";
 import type { NftStep } from "../ops.ts";
 import type { NftContext } from "./context.ts";
 import { elementsInListing } from "./listing.ts";
-import { elementId, tableId, tableIdOf } from "./script.ts";
+import { elementId, setIdOf, tableId, tableIdOf } from "./script.ts";
 
 type ClaimedIn = (table: Pick<NftTable, "family" | "name">) => readonly NftElement[];
 
@@ -23,7 +23,7 @@ export async function presentElements(
   const inOldTables = unique.values().filter((element) => !anew.has(tableIdOf(element)));
 
   const present: NftElement[] = [];
-  for (const [setId, elements] of Map.groupBy(inOldTables, (element) => `${tableIdOf(element)} ${element.set}`)) {
+  for (const [setId, elements] of Map.groupBy(inOldTables, setIdOf)) {
     const [first] = elements;
     if (first === undefined) continue;
     const table = { family: first.family, name: first.table };

@@ -65,7 +65,7 @@ function chainCommands(
 
 /** The commands that add or delete elements, one for each set. */
 function elementCommands(verb: "add" | "delete", elements: readonly NftElement[]): readonly string[] {
-  const sets = Map.groupBy(elements, ({ family, table, set }) => `${family} ${table} ${set}`);
+  const sets = Map.groupBy(elements, setIdOf);
   return [...sets].map(([set, members]) => {
     const list = members.map(({ key, value }) =>
       value === undefined || verb === "delete" ? key : `${key} : ${value}`,
@@ -80,6 +80,10 @@ export function tableId(table: Pick<NftTable, "family" | "name">): string {
 
 export function tableIdOf(element: NftElement): string {
   return `${element.family} ${element.table}`;
+}
+
+export function setIdOf(element: NftElement): string {
+  return `${tableIdOf(element)} ${element.set}`;
 }
 
 /** Caches ids. Elements live long and are shared: a service's elements are the same in each container's table. */
