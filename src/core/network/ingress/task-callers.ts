@@ -44,7 +44,7 @@ export function callerRules(address: IpAddress, open: readonly TrackedConnection
     chain("remember", [
       `${datagrams} ct status assured update @callers { ${caller} } return`,
       `${datagrams} update @callers { ${caller} timeout 30s } return`,
-      `counter name ${overflowCounter}`,
+      `ct direction original counter name ${overflowCounter}`,
     ]),
     baseChain(nftTables.meshTask, "answer", [
       `${datagrams} ${ip} saddr != ${address} ${ip} daddr . meta l4proto . th dport . th sport @callers ${ip} saddr set ${address}`,
