@@ -30,6 +30,7 @@ test("a service's network settings are live", async (t) => {
       distinct(await inClient("for i in $(seq 24); do curl -s -m 2 web || echo nobody; done | cut -d' ' -f1")).join();
     const [outside, entry] = [lab.host(1).address, lab.host(2).address];
     const seesClient = new RegExp(`^host1 \\[::ffff:${outside}\\],host2 \\[::ffff:${outside}\\]$`);
+    const seesNode = /^host1 \[::ffff:10\.0\.0\.\d+\],host2 \[::ffff:10\.0\.0\.\d+\]$/;
 
     for (const host of [1, 2]) {
       await lab.inHost(host, "ip", "addr", "add", `2001:db8::${host}/64`, "dev", "eth0", "nodad");
@@ -46,7 +47,7 @@ test("a service's network settings are live", async (t) => {
 
     await t.test("weft.client-address", async () => {
       await update("--label-add", "weft.client-address=hide");
-      await answers(entry, /^host1 \[::ffff:10\.0\.0\.\d+\],host2 \[::ffff:10\.0\.0\.\d+\]$/);
+      await answers(entry, seesNode);
       await manager("service", "rollback", "-d", "web");
       await answers(entry, seesClient);
     });
@@ -72,7 +73,7 @@ test("a service's network settings are live", async (t) => {
     });
 
     await t.test("weft.ipv6", async () => {
-      const relayed = /^host1 \[::ffff:10\.0\.0\.\d+\],host2 \[::ffff:10\.0\.0\.\d+\]$/;
+      const relayed = /^host1 \[::ffff:192\.88\.99\.99\],host2 \[::ffff:192\.88\.99\.99\]$/;
       const direct = /^host1 \[2001:db8::1\],host2 \[2001:db8::1\]$/;
       await update("--label-add", "weft.ipv6=direct");
       await answers("[2001:db8::2]", direct);
@@ -82,7 +83,8 @@ test("a service's network settings are live", async (t) => {
       await answers("[2001:db8::2]", direct);
       for (const host of [1, 2])
         await lab.inHost(host, "ip", "addr", "add", `fe80::${host}/64`, "dev", "eth0", "nodad");
-      for (const address of ["[::1]", "[fe80::2%25eth0]"]) await answers(address, relayed);
+      await answers("[fe80::2%25eth0]", relayed);
+      await answers("[::1]", seesNode);
       assert.equal(await taskIds(), tasks, "no label has replaced a task");
     });
 
