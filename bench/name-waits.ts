@@ -2,7 +2,7 @@
 // `node bench/name-waits.ts [weft] [docker]` measures these engines, or both. WEFT_BENCH_BESIDE adds earlier commits.
 import { spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
-import { readFile, utimes, writeFile } from "node:fs/promises";
+import { readFile, rm, utimes, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import dnsPacket from "dns-packet";
@@ -180,6 +180,8 @@ async function measureDocker(): Promise<Figures> {
     const tools = `${home}/.weft/tools/docker-28/usr`;
     const env = { ...process.env, PATH: `${tools}/sbin:${tools}/bin:${process.env["PATH"]}` };
     const start = async () => {
+      // dockerd takes the zombie of its killed predecessor for a running one.
+      await rm(`${dirname(dockerd.socket)}/pid`, { force: true });
       spawn("nsenter", [...inside(holder.pid ?? 0), ...words], { env, stdio: "ignore", detached: true }).unref();
       await eventually("dockerd answers", async () => (await dockerd.docker("version")).code === 0);
     };
