@@ -33,6 +33,7 @@ const networks = {
   watchAddresses: () => new DisposableStack(),
   tryPolicy: async () => {},
   policyProblem: () => undefined,
+  bandwidthProblem: () => undefined,
   leaveSwarm: async () => installed.clear(),
 };
 const eth0 = {
