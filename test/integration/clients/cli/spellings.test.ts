@@ -106,9 +106,9 @@ const modules = [
   "clients/deploy/compose/parse",
 ];
 
-/** The readers of the network's labels have other paths in each release. */
-async function load(root: string, labelReaders: readonly string[]) {
-  const files = [...modules, ...labelReaders];
+/** @param moved the modules that have other paths in each release. */
+async function load(root: string, moved: readonly string[]) {
+  const files = [...modules, ...moved];
   return Object.assign({}, ...(await Promise.all(files.map((file) => import(`${root}/src/${file}.ts`)))));
 }
 
@@ -287,6 +287,7 @@ function countsOf(verdicts: ReadonlyMap<string, Verdict>): string {
 }
 
 const now = await load(home, [
+  "clients/cli/command-list",
   "core/network/labels/policy",
   "core/network/labels/settings",
   "lib/base/labels/port-addresses",
