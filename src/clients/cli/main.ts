@@ -11,7 +11,8 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
 const args = process.argv.slice(2);
 if (args[0] === "version" || args[0] === "--version") {
   const commit = sourceCommit();
-  process.stdout.write(`weft ${packageVersion()}${commit === "" ? "" : ` (commit ${commit})`}\n`);
+  const ofCommit = commit === "" ? "" : ` (commit ${commit})`;
+  process.stdout.write(`weft ${packageVersion()}${ofCommit}\n`);
 } else {
   const stop = new AbortController();
   process.once("SIGINT", () => stop.abort(new Error("interrupted")));
