@@ -105,12 +105,12 @@ test("an upgrade from 0.9.0 changes no address, and opens nothing", { timeout: 1
     await laptop.connect(await earlierWeft("peer", "add", "alice", "--network=app", "--via=host2", "--via=host3"));
 
     const webTasks = await Promise.all(lab.hosts.map(({ number }) => taskNamespace(lab, number, "web")));
-    const stranger = await taskNamespace(lab, 2, "late");
+    const deniedClient = await taskNamespace(lab, 2, "late");
     const checkPaths = async () => {
       for (const task of webTasks) await untilPage(task, `http://${fixed.vault}/`, /^host3$/);
-      await untilPage(stranger, `http://${lateAddress}/`, /^host2$/);
+      await untilPage(deniedClient, `http://${lateAddress}/`, /^host2$/);
       await eventually("the peer gets in", async () => (await laptop.get("http://late.app.weft/")) === "host2");
-      assert.equal(await pageAt(stranger, `http://${fixed.vault}/`), undefined);
+      assert.equal(await pageAt(deniedClient, `http://${fixed.vault}/`), undefined);
       assert.equal(await pageAt(laptop.namespace, `http://${fixed.vault}/`), undefined);
     };
     const committedRows = async () => (await lab.ok(2, "logs", "writer")).split("\n").filter(Boolean);
@@ -121,7 +121,7 @@ test("an upgrade from 0.9.0 changes no address, and opens nothing", { timeout: 1
     await t.test("no request fails, and the policy holds between old and new nodes", async (t) => {
       const byName = webTasks.map((from) => ({ from, urls: ["http://web/", "http://vault/", "http://late/"] }));
       const visitor = { from: lan(lab), urls: lab.hosts.map(({ address }) => `http://${address}:8080/`) };
-      const refused = { from: stranger, urls: [`http://${fixed.vault}/`] };
+      const refused = { from: deniedClient, urls: [`http://${fixed.vault}/`] };
       const [ofRefused, ...reports] = await underRequests([refused, visitor, ...byName], async (more) => {
         // The first is upgraded under a leader of 0.9.0, and the second is that leader.
         for (const number of [2, 1, 3]) {
