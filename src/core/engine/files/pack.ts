@@ -1,5 +1,5 @@
 import { closeSync, constants, fstatSync, readSync, type Stats } from "node:fs";
-import { isMissing, unless } from "../../../lib/base/missing.ts";
+import { isMissing, isUnreadable, unless } from "../../../lib/base/missing.ts";
 import { getXattr, listXattrs } from "../../kernel/files/mod.ts";
 import { linkAt, lstatSync, openSync, readdirSync } from "./disk.ts";
 import { encodeEntry, paddingOf, type TarEntry, type TarKind, tarEnd } from "./tar.ts";
@@ -16,13 +16,13 @@ const hiddenXattrs = /^(trusted\.overlay\.|user\.overlay\.|security\.(selinux|ap
  * because the thread may have another root. Files that change meanwhile are packed as found.
  */
 export function pack(path: string, name: string, sink: Sink): void {
-  new Packer(sink, xattrsOf).pack(path, name);
+  new Packer(sink, readableXattrsOf).pack(path, name);
   sink(tarEnd);
 }
 
 /** Packs only the directory's content. The names are relative to the directory. */
 export function packContents(path: string, sink: Sink): void {
-  new Packer(sink, xattrsOf).packContents(path);
+  new Packer(sink, readableXattrsOf).packContents(path);
   sink(tarEnd);
 }
 
@@ -148,22 +148,36 @@ function readDirectory(path: string): readonly string[] {
   return unless(isMissing, () => readdirSync(path))?.toSorted((a, b) => (a < b ? -1 : 1)) ?? [];
 }
 
-export function xattrsOf(path: string): ReadonlyMap<string, Uint8Array> {
+/**
+ * @param isLeftOut says for which errors an attribute is left out.
+ * @throws if the attributes cannot be listed, or for any other error.
+ */
+export function xattrsOf(
+  path: string,
+  isLeftOut: (error: unknown) => boolean = () => false,
+): ReadonlyMap<string, Uint8Array> {
   const xattrs = new Map<string, Uint8Array>();
   for (const name of listXattrs(path)) {
     if (hiddenXattrs.test(name)) continue;
-    const value = getXattr(path, name);
+    const value = unless(isLeftOut, () => getXattr(path, name));
     if (value !== undefined) xattrs.set(name, value);
   }
   return xattrs;
 }
 
+/**
+ * compat: no attribute fails `docker cp`, an export or a build's copy, and network file systems refuse some. dockerd
+ * asks for capabilities by name, so it keeps them even if the list cannot be read.
+ */
+export function readableXattrsOf(path: string): ReadonlyMap<string, Uint8Array> {
+  const listed = unless(isUnreadable, () => xattrsOf(path, isUnreadable));
+  return listed ?? unless(isUnreadable, () => capabilitiesOf(path)) ?? new Map();
+}
+
 function capabilitiesOf(path: string): ReadonlyMap<string, Uint8Array> {
-  return new Map(
-    xattrsOf(path)
-      .entries()
-      .filter(([name]) => name === "security.capability"),
-  );
+  const name = "security.capability";
+  const value = getXattr(path, name);
+  return new Map(value === undefined ? [] : [[name, value]]);
 }
 
 /** Combines the two parts of the number as the kernel and glibc do. */

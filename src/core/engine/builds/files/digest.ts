@@ -1,4 +1,5 @@
 import { createHash, type Hash } from "node:crypto";
+import { isUnreadable } from "../../../../lib/base/missing.ts";
 import type { ConfinedPath } from "../../../kernel/files/mod.ts";
 import { xattrsOf } from "../../files/pack.ts";
 import { digestsOf, readIndex } from "./context-index.ts";
@@ -31,10 +32,9 @@ export function digestSelection(selection: Selection, index?: string): string {
 function add(hash: Hash, entry: Entry, path: string, name: string, options: Options): void {
   const { stat } = entry;
   const target = stat.isSymbolicLink() ? entry.path.readLink() : "";
-  const attributes = [...entry.path.withPath(xattrsOf)].map(([key, value]) => [
-    key,
-    Buffer.from(value).toString("hex"),
-  ]);
+  // compat: BuildKit leaves out a value that it cannot read, and fails without the list.
+  const xattrs = entry.path.withPath((file) => xattrsOf(file, isUnreadable));
+  const attributes = [...xattrs].map(([key, value]) => [key, Buffer.from(value).toString("hex")]);
   const size = stat.isDirectory() ? 0 : stat.size;
   hash.update(JSON.stringify([path, name, stat.mode, stat.uid, stat.gid, stat.rdev, size, target, attributes]));
   if (stat.isFile()) hash.update(options.digestsOf(entry.path).join());

@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { ConfinedPath, setXattr } from "../../../kernel/files/mod.ts";
-import { xattrsOf } from "../../files/pack.ts";
+import { readableXattrsOf } from "../../files/pack.ts";
 import { checkFreeSpace } from "../../free-space.ts";
 import { type Directory, type Entry, find, follow, namesIn, partsOf, rootOf, type Tree } from "./tree.ts";
 
@@ -174,7 +174,7 @@ export function adoptFile({ path, stat }: Entry, target: ConfinedPath, { owner =
     return;
   }
   target.setMode(mode(stat.mode & 0o7777, stat.isDirectory()));
-  for (const [name, value] of path.withPath(xattrsOf)) {
+  for (const [name, value] of path.withPath(readableXattrsOf)) {
     try {
       target.withPath((file) => setXattr(file, name, value));
     } catch (error) {

@@ -18,6 +18,8 @@ import { dirname, join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
 import { needsPrivileges } from "../../../../lib/base/testing-programs.ts";
 import { makeNode, setXattr } from "../../../kernel/files/mod.ts";
+import { writeIndex } from "./context-index.ts";
+import { digestSelection } from "./digest.ts";
 import { NothingSelected } from "./select.ts";
 import { type CopyTask, perform } from "./tasks.ts";
 import { find, follow, namesIn, rootOf } from "./tree.ts";
@@ -193,4 +195,23 @@ test("files of a context become files of a layer without a copy, but only once",
   assert.equal(inode(join(task.upper, "x/b")), inode(join(task.upper, "x/c")));
   perform({ ...task, destination: "/y/" });
   assert.notEqual(inode(join(task.upper, "y/a")), inode(join(context, "a")));
+});
+
+test("an attribute that is refused does not fail the digest", needsPrivileges(), () => {
+  const context = make("context", { a: "" });
+  const { selection } = copyTask(context, [], { sources: ["a"] });
+  // The index spares reading the file, so only its attribute is refused.
+  const index = join(place, "index");
+  writeIndex(index, new Map([["a", { kind: "file", mode: 0, modifiedNs: "0", size: 0, target: "", digests: [] }]]));
+  for (const path of [place, index]) chmodSync(path, 0o755);
+  chmodSync(join(context, "a"), 0);
+  const expected = digestSelection(selection, index);
+
+  setXattr(join(context, "a"), "user.refused", Buffer.from("x"));
+  process.seteuid?.(65534);
+  try {
+    assert.equal(digestSelection(selection, index), expected);
+  } finally {
+    process.seteuid?.(0);
+  }
 });
