@@ -5187,7 +5187,7 @@ components:
             - failed
             - moved
             - stopped
-          description: The services run while it is `copying`, and are `stopped` for the final sync.
+          description: The services run while it is `copying`, and are `stopped` in turn for the final sync.
         isDrain:
           type: boolean
           description: Whether a drain started it.

@@ -9,7 +9,7 @@ const volumeMove = namedObject("VolumeMove", {
   to: z.string().nullable().describe("Null if a drain found no suitable node."),
   phase: z
     .enum(["copying", "failed", "moved", "stopped"])
-    .describe("The services run while it is `copying`, and are `stopped` for the final sync."),
+    .describe("The services run while it is `copying`, and are `stopped` in turn for the final sync."),
   isDrain: z.boolean().describe("Whether a drain started it."),
   error: z.string().describe("Why it `failed`. Once it has `moved`, why the old copies are not renamed yet."),
   oldCopies: z.array(z.string()).describe("The new names of the old copies on the source node."),

@@ -7,14 +7,17 @@
 //   a reboot                    its node announces that      it has ended with its host    its successor is accepted
 //
 // So neither a slow stop nor a slow boot uses up the time for the start. The last event also reaches the node that has
-// booted, which has forgotten its holds.
+// booted, which has forgotten its holds. A move stops its services in turn, so each stop also counts for the earlier ones.
 import { alwaysResolves } from "../../../core/network/mod.ts";
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { VolumeMove_Phase } from "../../../lib/wire/gen/volumes_pb.ts";
 import { reportsReadiness } from "../../shared/service-labels.ts";
 import { madeIn, type ObjectChange, type View } from "../../shared/state/objects.ts";
 import { isShuttingDown } from "../../shared/state/shutting-down.ts";
 import { hasEndedWithHost, isGivenUp, isLive, stateOf } from "../../shared/state/tasks.ts";
+import { movesOf, tasksUsing } from "../../shared/volumes/moves.ts";
+import { isCurrent } from "../../shared/volumes/status.ts";
 
 /** The services whose clients are to wait from this write on. */
 export function servicesWithGap(view: View, written: ObjectChange): readonly Service[] {
@@ -31,7 +34,8 @@ function interruptedTasks(view: View, written: ObjectChange): readonly Task[] {
 
   const { before, after } = written;
   if (before === undefined || after === undefined) return [];
-  if (hasProcess(before)) return isBeingReplaced(view, after) || hasEndedWithHost(after) ? [after] : [];
+  if (hasProcess(before) && isBeingReplaced(view, after)) return [after, ...stoppedWith(view, after)];
+  if (hasProcess(before)) return hasEndedWithHost(after) ? [after] : [];
 
   const isAccepted = stateOf(before) <= TaskState.ASSIGNED && stateOf(after) > TaskState.ASSIGNED && isLive(after);
   return isAccepted && followsReboot(view, after) ? [after] : [];
@@ -40,6 +44,17 @@ function interruptedTasks(view: View, written: ObjectChange): readonly Task[] {
 function isBeingReplaced(view: View, task: Task): boolean {
   if (task.desiredState !== TaskState.SHUTDOWN || isGivenUp(view, task)) return false;
   return hasProcess(task) || stateOf(task) === TaskState.SHUTDOWN;
+}
+
+/** If a move stops this task, the tasks of all services that it has stopped so far. */
+function stoppedWith(view: View, { id, nodeId }: Task): readonly Task[] {
+  const moves = movesOf(view).filter(
+    ({ phase, sourceId }) => phase === VolumeMove_Phase.STOPPED && sourceId === nodeId,
+  );
+  const groups = moves.map(({ volumes }) => tasksUsing(view, { nodeId, volumes }));
+  const tasks = groups.find((group) => group.some((task) => task.id === id)) ?? [];
+  const running = new Set(tasks.filter(isCurrent).map(({ serviceId }) => serviceId));
+  return tasks.filter(({ serviceId }) => !running.has(serviceId));
 }
 
 /** Whether the task before this one in its slot and on its node has ended with that host. */

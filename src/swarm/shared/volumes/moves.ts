@@ -36,6 +36,20 @@ export function nodeToCleanUp({ phase, sourceId, targetId }: VolumeMove): string
   return phase === Phase.ABORTING ? targetId : undefined;
 }
 
+/** The tasks that have these volumes on the node, whether or not they have ended. */
+export function tasksUsing(
+  view: View,
+  { nodeId, volumes }: { readonly nodeId: string; readonly volumes: readonly string[] },
+): readonly Task[] {
+  return view
+    .tasksOf("node", nodeId)
+    .filter((task) =>
+      volumeUsesOf(view, task).some(
+        ({ name, binding }) => volumes.includes(name) && binding.location?.nodeId === nodeId,
+      ),
+    );
+}
+
 export function isDrainedNode(view: Pick<View, "get">, nodeId: string): boolean {
   return view.get("node", nodeId)?.spec?.availability === NodeSpec_Availability.DRAIN;
 }

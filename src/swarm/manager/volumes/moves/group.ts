@@ -5,9 +5,9 @@ import { TaskState } from "../../../../lib/wire/gen/swarm_types_pb.ts";
 import type { View } from "../../../shared/state/objects.ts";
 import { isUpdatePaused } from "../../../shared/state/update-state.ts";
 import { groupVolumesOf } from "../../../shared/volumes/groups.ts";
-import { isLostNode, servicesOf, volumeRecordOf, volumeUsesOf } from "../../../shared/volumes/locations.ts";
+import { isLostNode, servicesOf, volumeRecordOf } from "../../../shared/volumes/locations.ts";
 import { boundVolumesOf, slotCountOf } from "../../../shared/volumes/mounts.ts";
-import type { Move } from "../../../shared/volumes/moves.ts";
+import { type Move, tasksUsing } from "../../../shared/volumes/moves.ts";
 import { isCurrent } from "../../../shared/volumes/status.ts";
 import { newTask } from "../../orchestrator/new-task.ts";
 import { Siblings } from "../../orchestrator/siblings.ts";
@@ -63,17 +63,6 @@ function groupedVolumesOn(
 
   const onNode = groupVolumesOf(view, service.id).filter((volume) => volume.nodeId === nodeId);
   return onNode.map(({ name }) => name);
-}
-
-/** The tasks that have these volumes on the node, whether or not they have ended. */
-export function tasksUsing(view: View, { nodeId, volumes }: Omit<VolumeGroup, "tasks">): readonly Task[] {
-  return view
-    .tasksOf("node", nodeId)
-    .filter((task) =>
-      volumeUsesOf(view, task).some(
-        ({ name, binding }) => volumes.includes(name) && binding.location?.nodeId === nodeId,
-      ),
-    );
 }
 
 /** The tasks that would replace, on the target, those that a move stops. */

@@ -10,6 +10,7 @@ import {
   RestartPolicySchema,
 } from "../../../../lib/wire/gen/swarm_types_pb.ts";
 import { isCurrent } from "../../../shared/volumes/status.ts";
+import { servicesWithGap } from "../../dispatcher/replacement-gaps.ts";
 import { withReplicas } from "../../orchestrator/testing-specs.ts";
 import { usesResources } from "../../scheduler/nodes.ts";
 import { drainStatusOf, removalProblemOf } from "./drain-status.ts";
@@ -90,35 +91,115 @@ test("a move waits for a task that is slow to stop, can be cancelled, and exclud
   assert.deepEqual([world.running(id)[0]?.nodeId, holders()], ["n3", "n3"]);
 });
 
-test("a service stops after those that need it, and services that need each other stop together", async () => {
-  const { world, deployOnN3, move, run, holders } = await openMoves();
-  const needs = { db: "cache", cache: "db", api: "db,outside", web: "api,web" };
-  const ids = new Map<string, string>();
+/** A project on n3, whose tasks end only when the test lets them. @param needs the services that each one needs. */
+async function openProject(needs: Readonly<Record<string, string>>) {
+  const moves = await openMoves();
+  const { world, deployOnN3, run } = moves;
+  const names = new Map<string, string>();
   for (const [name, needed] of Object.entries(needs)) {
-    const labels = { "weft.volumes.group": "shop", "weft.unhealthy-without": needed };
-    ids.set(await deployOnN3({ name, label: "keep", source: name, labels }), name);
+    const labels = { "weft.volumes.group": "shop", "weft.unhealthy-without": needed, "weft.resolve": "always" };
+    names.set(await deployOnN3({ name, label: "keep", source: name, labels }), name);
   }
-  const stopping = () =>
-    world.objects
-      .tasksOf("node", "n3")
-      .filter((task) => usesResources(task) && !isCurrent(task))
-      .map(({ serviceId }) => ids.get(serviceId) ?? "")
-      .sort((a, b) => a.localeCompare(b));
-
+  const nameOf = (serviceId: string) => names.get(serviceId) ?? "";
   const ended = new Set<string>();
-  world.clings = ({ serviceId }) => !ended.has(ids.get(serviceId) ?? "");
-  await move("n1", "db");
-  for (const expected of [["web"], ["api"], ["cache", "db"]]) {
+  world.clings = ({ serviceId }) => !ended.has(nameOf(serviceId));
+
+  return {
+    ...moves,
+    nameOf,
+    running: () => [...names.keys()].map((id) => world.running(id)),
+    stopping: () =>
+      world.objects
+        .tasksOf("node", "n3")
+        .filter((task) => usesResources(task) && !isCurrent(task))
+        .map(({ serviceId }) => nameOf(serviceId))
+        .sort((a, b) => a.localeCompare(b)),
+    end: async (...services: readonly string[]) => {
+      for (const name of services) ended.add(name);
+      await run(10_000);
+    },
+  };
+}
+
+for (const [title, needs, steps] of [
+  [
+    "a service stops after those that need it, and services that need each other stop together",
+    { db: "cache", cache: "db", api: "db,outside", web: "api,web" },
+    [["web"], ["api"], ["cache", "db"]],
+  ],
+  [
+    "a database stops after services that need it and each other",
+    { db: "outside", api: "db,worker", worker: "web", web: "api" },
+    [["api", "web", "worker"], ["db"]],
+  ],
+] as const) {
+  test(title, async () => {
+    const { move, run, holders, stopping, end, running } = await openProject(needs);
+    await move("n1", "db");
     await run(10_000);
-    assert.deepEqual(stopping(), expected);
-    for (const name of expected) ended.add(name);
+    for (const expected of steps) {
+      assert.deepEqual(stopping(), expected);
+      await end(...expected);
+    }
+    await run(600_000);
+    assert.deepEqual(Object.keys(needs).map(holders), ["n1", "n1", "n1", "n1"]);
+    assert.deepEqual(
+      running().map(([task]) => task?.nodeId),
+      ["n1", "n1", "n1", "n1"],
+    );
+  });
+}
+
+const chain = { db: "outside", api: "db", web: "api" };
+
+for (const isDrain of [false, true]) {
+  test(`a new leader ends a ${isDrain ? "drain's" : "user's"} move between two stops, and loses no service`, async () => {
+    const { world, move, run, holders, lastMove, stopping, end, running } = await openProject(chain);
+    const database = running()[0]?.[0]?.id;
+    await (isDrain ? world.setAvailability("n3", DRAIN) : move("n1", "db"));
+    await run(10_000);
+    await end("web");
+    assert.deepEqual([lastMove()?.phase, stopping()], ["stopped", ["api"]]);
+
+    await world.restartManager();
+    await run();
+    assert.deepEqual([lastMove()?.error, stopping()], ["the leader has changed or restarted", ["api"]]);
+    assert.equal(running()[0]?.[0]?.id, database);
+
+    await end("api", "db");
+    await run(600_000);
+    // A drain tries again.
+    const node = isDrain ? holders("db") : "n3";
+    assert.equal(node === "n3", !isDrain);
+    assert.deepEqual(Object.keys(chain).map(holders), [node, node, node]);
+    assert.deepEqual(
+      running().map((tasks) => tasks.map(({ nodeId }) => nodeId)),
+      [[node], [node], [node]],
+    );
+    assert.equal(running()[0]?.[0]?.id === database, !isDrain);
+  });
+}
+
+test("each stop of a move gives the clients of the stopped services their whole time again", async () => {
+  const { world, move, run, nameOf, end } = await openProject(chain);
+  const held = new Set<string>();
+  const write = world.watch;
+  world.watch = (changes) => {
+    write(changes);
+    for (const { id } of changes.flatMap((change) => servicesWithGap(world.objects, change))) held.add(nameOf(id));
+  };
+  await move("n1", "db");
+  await run(10_000);
+  assert.deepEqual([...held], ["web"]);
+  for (const [name, expected] of [
+    ["web", ["api", "web"]],
+    ["api", ["api", "db", "web"]],
+    ["db", ["api", "db", "web"]],
+  ] as const) {
+    held.clear();
+    await end(name);
+    assert.deepEqual(held, new Set(expected));
   }
-  await run(600_000);
-  assert.deepEqual(Object.keys(needs).map(holders), ["n1", "n1", "n1", "n1"]);
-  assert.deepEqual(
-    [...ids.keys()].map((id) => world.running(id)[0]?.nodeId),
-    ["n1", "n1", "n1", "n1"],
-  );
 });
 
 test("the volume of a service without tasks moves too, but not against its constraints", async () => {

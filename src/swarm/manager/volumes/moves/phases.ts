@@ -24,10 +24,10 @@ import type { Draft, View } from "../../../shared/state/objects.ts";
 import { claimOn } from "../../../shared/volumes/claims.ts";
 import { nodeNameOf, unavailabilityOf, volumeRecordOf } from "../../../shared/volumes/locations.ts";
 import type { VolumeRebinding } from "../../../shared/volumes/model.ts";
-import { isUndecided, type Move, movesOf, nodeToCleanUp, toMove } from "../../../shared/volumes/moves.ts";
+import { isUndecided, type Move, movesOf, nodeToCleanUp, tasksUsing, toMove } from "../../../shared/volumes/moves.ts";
 import { isCurrent } from "../../../shared/volumes/status.ts";
 import { bindServices, nextClaim } from "../bindings.ts";
-import { groupOf, nextTask, tasksUsing, type VolumeGroup } from "./group.ts";
+import { groupOf, nextTask, type VolumeGroup } from "./group.ts";
 import { firstToStop } from "./stop-order.ts";
 import { missingDataOf, sourceProblemOf, targetProblemOf } from "./targets.ts";
 

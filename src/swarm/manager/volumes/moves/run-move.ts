@@ -11,11 +11,11 @@ import { retry } from "../../../../lib/base/retry.ts";
 import { VolumeMove_Phase as Phase } from "../../../../lib/wire/gen/volumes_pb.ts";
 import type { ObjectStore } from "../../../shared/state/objects.ts";
 import { isLostNode, volumeRecordOf } from "../../../shared/volumes/locations.ts";
-import { type Move, nodeToCleanUp } from "../../../shared/volumes/moves.ts";
+import { type Move, nodeToCleanUp, tasksUsing } from "../../../shared/volumes/moves.ts";
 import { isCurrent } from "../../../shared/volumes/status.ts";
 import { withRegistryAuth } from "../../dispatcher/registry-auth.ts";
 import { usesResources } from "../../scheduler/nodes.ts";
-import { groupOf, successorsOf, tasksUsing } from "./group.ts";
+import { groupOf, successorsOf } from "./group.ts";
 import { abortMove, finishMove, noteCleanUpError, stopNextTasks, stopTasks, switchBindings } from "./phases.ts";
 import { type MoveNodes, slowStep, Transfer, volumeClient } from "./transfer.ts";
 

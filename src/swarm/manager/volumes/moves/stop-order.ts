@@ -7,12 +7,18 @@ import { usesResources } from "../../scheduler/nodes.ts";
 /** The tasks whose service no other of these tasks needs. Services that need each other stop together. */
 export function firstToStop(view: View, tasks: readonly Task[]): readonly Task[] {
   const nameOf = ({ serviceAnnotations }: Task) => serviceAnnotations?.name ?? "";
-  const othersNeededBy = (task: Task) => {
+  const needs = new Map<string, Set<string>>();
+  for (const task of tasks.filter(usesResources)) {
     const service = view.get("service", task.serviceId);
-    return service === undefined ? [] : neededBy(service).filter((name) => name !== nameOf(task));
-  };
+    needs.set(nameOf(task), new Set(service === undefined ? [] : neededBy(service)));
+  }
 
-  const needed = new Set(tasks.filter(usesResources).flatMap(othersNeededBy));
-  const unneeded = tasks.filter((task) => !needed.has(nameOf(task)));
-  return unneeded.some(usesResources) ? unneeded : tasks;
+  // A service also needs all that its needed services need. The loop visits the names that it adds.
+  for (const needed of needs.values()) {
+    for (const name of needed) for (const further of needs.get(name) ?? []) needed.add(further);
+  }
+
+  const mustWait = (name: string) =>
+    needs.entries().some(([other, needed]) => needed.has(name) && needs.get(name)?.has(other) !== true);
+  return tasks.filter((task) => !mustWait(nameOf(task)));
 }
