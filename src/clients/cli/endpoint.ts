@@ -9,6 +9,7 @@ import { EngineError, messageOf } from "../../lib/base/errors.ts";
 import { installation } from "../../lib/base/installation.ts";
 import { pathExists } from "../../lib/base/missing.ts";
 import { http, loadHttps } from "../../lib/base/node-http.ts";
+import { shownUrl } from "../../lib/base/shown-url.ts";
 import { quoteForShell, sshArguments } from "../../lib/base/ssh.ts";
 import { hostPaths, permittedSocket } from "../host/socket/mod.ts";
 import { DaemonConnections } from "../ssh/mod.ts";
@@ -70,7 +71,7 @@ export function endpointAt({ address, source, tls, swarm }: DaemonAddress): Endp
   if (url?.protocol === "ssh:" && url.hostname !== "" && url.password === "") return overSsh(url, swarm);
   if (url?.protocol !== "tcp:") {
     const known = "unix://PATH, tcp://HOST:PORT or ssh://USER@HOST";
-    throw new EngineError("invalid", `${source} is "${address}": expected ${known}`);
+    throw new EngineError("invalid", `${source} is "${shownUrl(address)}": expected ${known}`);
   }
   const host = withoutBrackets(url.hostname);
   const port = url.port === "" ? (tls === undefined ? 2375 : 2376) : Number(url.port);

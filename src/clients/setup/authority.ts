@@ -1,4 +1,5 @@
 import { EngineError, messageOf } from "../../lib/base/errors.ts";
+import { shownUrl } from "../../lib/base/shown-url.ts";
 import { quoteForShell } from "../../lib/base/ssh.ts";
 import type { HttpSettings, Remote } from "./model.ts";
 import { packagedNode } from "./packages.ts";
@@ -30,7 +31,7 @@ export async function checkAuthority(
       "check --ca and --ca-root. For a server that starts later, leave out these and --email, and then use 'weft http enable'";
     throw new EngineError(
       "unavailable",
-      `cannot use the ACME server ${directoryUrl} from ${messageOf(cause)}; ${advice}`,
+      `cannot use the ACME server ${shownUrl(directoryUrl ?? "")} from ${messageOf(cause)}; ${advice}`,
       { cause },
     );
   }

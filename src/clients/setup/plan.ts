@@ -4,6 +4,7 @@ import { invariant } from "../../lib/base/errors.ts";
 import { shell } from "../../lib/base/foreign-text.ts";
 import { type Cidr, type IpAddress, tryParseIp } from "../../lib/base/ip.ts";
 import { needsTunnels } from "../../lib/base/needs-tunnels.ts";
+import { shownUrl } from "../../lib/base/shown-url.ts";
 import { compareVersions } from "../../lib/base/versions.ts";
 import { chooseAddressPool, poolWarningsOf } from "./address-pool.ts";
 import { chooseAddresses, swarmAddressOf } from "./addresses.ts";
@@ -177,7 +178,7 @@ function planHttp(
 export function checkHttpSettings({ authority }: HttpSettings): void {
   const { email = "", directoryUrl = "staging" } = authority ?? {};
   if (!/^(production|staging)$/.test(directoryUrl) && URL.parse(directoryUrl)?.protocol !== "https:") {
-    throw refusal(`--ca is "${directoryUrl}": expected the https:// address of an ACME directory`);
+    throw refusal(`--ca is "${shownUrl(directoryUrl)}": expected the https:// address of an ACME directory`);
   }
   const isLetsEncrypt = /^(production|staging)$|\.letsencrypt\.org\//.test(directoryUrl);
   if (!isLetsEncrypt || !/@example\.(com|net|org)$|\.(example|invalid|local|localhost|test)$/i.test(email)) return;

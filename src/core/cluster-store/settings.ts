@@ -2,6 +2,7 @@
 import { EngineError } from "../../lib/base/errors.ts";
 import { familyOf, formatHostPort, type IpAddress, isLoopback, isUnspecified, tryParseIp } from "../../lib/base/ip.ts";
 import { getOwn } from "../../lib/base/records.ts";
+import { shownUrl } from "../../lib/base/shown-url.ts";
 import type { LinkInfo } from "../kernel/mod.ts";
 
 /** The parsed options `cluster-store`, `cluster-advertise` and `cluster-store-opts`. */
@@ -65,7 +66,7 @@ export function parseClusterStore(given: GivenClusterStore): ClusterStoreSetting
   const match = /^(consul|etcd):\/\/([^/]+)(?:\/(.*))?$/s.exec(store);
   if (match === null) {
     // compat: up to the colon.
-    const text = `discovery initialization failed (discovery service not supported): --cluster-store is ${JSON.stringify(store)}, expected consul://HOST:PORT or etcd://HOST:PORT, with several hosts as HOST:PORT,HOST:PORT`;
+    const text = `discovery initialization failed (discovery service not supported): --cluster-store is ${JSON.stringify(shownUrl(store))}, expected consul://HOST:PORT or etcd://HOST:PORT, with several hosts as HOST:PORT,HOST:PORT`;
     throw new SyntaxError(text);
   }
   const [, kind, hosts = "", path = ""] = match as unknown as [string, "consul" | "etcd", string, string?];
@@ -124,7 +125,9 @@ function parseAddress(text: string, defaultPort: number, store: string): string 
   const match = /^(\[[0-9a-f:.]+\]|[a-z0-9_.-]+)(?::(\d{1,5}))?$/i.exec(text.trim());
   const port = Number(match?.[2] ?? defaultPort);
   if (match === null || port < 1 || port > 65535) {
-    throw new SyntaxError(`--cluster-store is ${JSON.stringify(store)}: ${JSON.stringify(text)} is not HOST:PORT`);
+    throw new SyntaxError(
+      `--cluster-store is ${JSON.stringify(shownUrl(store))}: ${JSON.stringify(text)} is not HOST:PORT`,
+    );
   }
   return formatHostPort((match[1] ?? "").replace(/^\[|\]$/g, ""), port);
 }

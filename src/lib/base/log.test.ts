@@ -17,3 +17,10 @@ test("what others wrote makes no second line and moves no cursor", () => {
   assert.ok(line.includes(`"name":"${shown}"`), line);
   assert.equal((JSON.parse(line) as { readonly name: string }).name, name);
 });
+
+test("a URL in a field or an error loses its secrets", () => {
+  const url = "https://me:hunter2@a.example/file?signature=hunter2";
+  const recent = new RecentLines();
+  openLog(() => "info", "json", recent).info("this line belongs to the test", { url, error: new Error(`at ${url}`) });
+  assert.match(recent.list().join(), /^(?!.*hunter2).*a\.example\/file/);
+});

@@ -3,6 +3,7 @@ import pino from "pino";
 import { visible } from "./foreign-text.ts";
 import { parseJsonObject } from "./json.ts";
 import { setOwn } from "./records.ts";
+import { withShownUrls } from "./shown-url.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error" | "fatal";
 export type LogFields = Readonly<Record<string, unknown>>;
@@ -112,7 +113,9 @@ function wrap(logger: pino.Logger, level: () => LogLevel): Log {
 function printable(fields: LogFields | undefined): Record<string, unknown> {
   const out: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(fields ?? {})) {
-    setOwn(out, key, value instanceof Error ? (value.stack ?? value.message) : value);
+    const plain = value instanceof Error ? (value.stack ?? value.message) : value;
+    // The errors of libraries, plugins and other nodes may quote a URL whole.
+    setOwn(out, key, typeof plain === "string" ? withShownUrls(plain) : plain);
   }
   return out;
 }

@@ -219,6 +219,13 @@ test("import: with the platform that is requested", async () => {
   assert.equal(api.modules.images.importedFor, "linux/arm64");
 });
 
+test("import: the progress has no secret of the address", async () => {
+  await using api = await openFixture();
+  const query = new URLSearchParams({ fromSrc: "me:hunter2@a.example/root.tar?signature=hunter2" });
+  const { text } = await api.request("POST", `/images/create?${query}`);
+  assert.match(text, /"Downloading from xxxxx:xxxxx@a\.example\/root\.tar\?xxxxx"/);
+});
+
 test("events: past ones by since, with old fields and nanoseconds", async () => {
   await using api = await openFixture();
   const made = await api.request("POST", "/containers/create?name=box", { Image: "toolbox" });

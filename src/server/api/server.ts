@@ -267,7 +267,10 @@ class ApiServer {
       }
     } catch (error) {
       if (accepted) {
-        this.#log.debug("a hijacked connection closed early", { url: request.url, error: messageOf(error) });
+        this.#log.debug("a hijacked connection closed early", {
+          url: request.url?.split("?", 1)[0],
+          error: messageOf(error),
+        });
         socket.destroy();
         return;
       }

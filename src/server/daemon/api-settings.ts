@@ -1,5 +1,6 @@
 import { formatCidr } from "../../lib/base/ip.ts";
 import { getOwn } from "../../lib/base/records.ts";
+import { shownUrl } from "../../lib/base/shown-url.ts";
 import type { ApiSettings } from "../api/mod.ts";
 import { cgroupDriverOf } from "./cgroup-driver.ts";
 import type { DaemonConfig } from "./config.ts";
@@ -29,9 +30,9 @@ export function apiSettings(
     liveRestore: config.liveRestore,
     experimental: config.experimental,
     insecureRegistries: config.registry.insecureRegistries,
-    registryMirrors: config.registry.mirrors,
-    httpProxy: withoutCredentials(proxy("HTTP_PROXY")),
-    httpsProxy: withoutCredentials(proxy("HTTPS_PROXY")),
+    registryMirrors: config.registry.mirrors.map(shownUrl),
+    httpProxy: shownUrl(proxy("HTTP_PROXY")),
+    httpsProxy: shownUrl(proxy("HTTPS_PROXY")),
     noProxy: proxy("NO_PROXY"),
     containers: containerDefaults(config),
     cdiDirectories: config.runtime.cdiDirectories,
@@ -47,9 +48,4 @@ export function apiSettings(
     clusterStore: config.clusterStore && { url: config.clusterStore.url, advertise: config.clusterStore.advertise },
     warnings: config.warnings.map((warning) => `WARNING: ${warning}`),
   };
-}
-
-/** compat: hides both the user and the password. */
-function withoutCredentials(proxy: string): string {
-  return proxy.replace(/^([a-z][a-z0-9+.-]*:\/\/)[^/?#]*@/i, "$1xxxxx:xxxxx@");
 }

@@ -1,3 +1,4 @@
+import { withShownUrls } from "../../lib/base/shown-url.ts";
 import { type Option, options } from "./options.ts";
 import { type Given, parseValue, type Value } from "./values.ts";
 
@@ -43,7 +44,12 @@ export function splitArguments(args: readonly string[]): readonly Argument[] {
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     if (word.startsWith("--")) all.push(takeLong(word, rest));
     else if (word.startsWith("-") && word.length > 1) all.push(...takeShort(word, rest));
-    else all.push({ kind: "invalid", word, problem: `"weftd" accepts no arguments: ${JSON.stringify(word)}` });
+    else
+      all.push({
+        kind: "invalid",
+        word,
+        problem: `"weftd" accepts no arguments: ${JSON.stringify(withShownUrls(word))}`,
+      });
   }
   return all;
 }

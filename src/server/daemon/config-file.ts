@@ -3,6 +3,7 @@ import { messageOf } from "../../lib/base/errors.ts";
 import { parseForeignJson } from "../../lib/base/json.ts";
 import { findJsonSyntaxError } from "../../lib/base/json-syntax.ts";
 import { nearestName } from "../../lib/base/nearest-name.ts";
+import { shownUrl, withShownUrls } from "../../lib/base/shown-url.ts";
 import { fileOnlyKeys, type Option, options, strayKeys } from "./options.ts";
 import type { Given, Value } from "./values.ts";
 
@@ -93,7 +94,11 @@ export function parseConfigFile(path: string, text: string, flags: Given): Given
     if (name === undefined || name === "add-runtime") return [];
 
     const flag = flags.get(name);
-    return flag === undefined ? [] : `${key}: (from flag: ${goText(flag)}, from file: ${goText(value)})`;
+    if (flag === undefined) return [];
+
+    // The address of a proxy may lack its scheme.
+    const shown = /^https?-proxy$/.test(name) ? shownUrl : withShownUrls;
+    return `${key}: (from flag: ${shown(goText(flag))}, from file: ${shown(goText(value))})`;
   });
   if (conflicts.length > 0) {
     const problem = "the following directives are specified both as a flag and in the configuration file";
@@ -134,7 +139,8 @@ function parseObject(path: string, text: string): Readonly<Record<string, unknow
 type Refuse = (wanted: string) => SyntaxError;
 
 function toValue(path: string, option: Option, key: string, value: unknown): Value {
-  const refuse: Refuse = (wanted) => inFile(path, `"${key}" must be ${wanted}, found ${JSON.stringify(value)}`);
+  const refuse: Refuse = (wanted) =>
+    inFile(path, `"${key}" must be ${wanted}, found ${withShownUrls(JSON.stringify(value))}`);
 
   switch (option.kind) {
     case "flag":

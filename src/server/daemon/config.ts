@@ -18,6 +18,7 @@ import {
 } from "../../lib/base/ip.ts";
 import type { LogLevel } from "../../lib/base/log.ts";
 import { getOwn, setOwn } from "../../lib/base/records.ts";
+import { shownUrl } from "../../lib/base/shown-url.ts";
 import { currentVersion, formatVersion, type Listener, minimumVersion } from "../api/mod.ts";
 import { type GenericResource, parseGenericResources } from "./generic-resources.ts";
 import { listenerWarnings, parseListeners } from "./listeners.ts";
@@ -353,7 +354,8 @@ function parsePools(get: Reader): NetworksConfig["defaultAddressPools"] {
 
 function parseMirror(get: Reader, mirror: string): string {
   if (!URL.canParse(mirror) || !/^https?:$/.test(new URL(mirror).protocol)) {
-    throw get.refuse("registry-mirror", `${JSON.stringify(mirror)} is not an http or https URL`);
+    const reason = `${JSON.stringify(shownUrl(mirror))} is not an http or https URL`;
+    throw get.refuse("registry-mirror", reason, get.list("registry-mirror").map(shownUrl));
   }
   return mirror.endsWith("/") ? mirror : `${mirror}/`;
 }
@@ -363,7 +365,7 @@ function parseProxies(get: Reader): Readonly<Record<string, string>> {
   for (const name of ["http-proxy", "https-proxy"]) {
     const url = get.text(name);
     if (url === "") continue;
-    if (!URL.canParse(url)) throw get.refuse(name, "it must be a URL");
+    if (!URL.canParse(url)) throw get.refuse(name, "it must be a URL", shownUrl(url));
     setOwn(out, name.toUpperCase().replace("-", "_"), url);
   }
   if (get.text("no-proxy") !== "") out["NO_PROXY"] = get.text("no-proxy");

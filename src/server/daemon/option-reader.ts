@@ -69,8 +69,9 @@ export class Reader {
     return parsed;
   }
 
-  refuse(name: string, reason: string): SyntaxError {
-    return new SyntaxError(`invalid value ${JSON.stringify(this.#value(name))} for --${name}: ${reason}`);
+  /** @param shown stands for a value that may have a secret. */
+  refuse(name: string, reason: string, shown: Value = this.#value(name)): SyntaxError {
+    return new SyntaxError(`invalid value ${JSON.stringify(shown)} for --${name}: ${reason}`);
   }
 
   #value(name: string): Value {

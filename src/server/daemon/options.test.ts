@@ -9,6 +9,7 @@ import { parseConfigFile, textOf } from "./config-file.ts";
 import { helpText } from "./help.ts";
 import { flagsIn } from "./help-lines.ts";
 import { fileOnlyKeys, options } from "./options.ts";
+import { reloadAttributes } from "./reload-event.ts";
 
 const config = (...args: string[]) => buildConfig(parseCommandLine(args), new Map());
 const fromFile = (file: unknown, ...args: string[]) => {
@@ -306,6 +307,28 @@ test("docker info hides who logs in to a proxy, given in whichever way", () => {
     [httpProxy, httpsProxy, noProxy],
     ["http://xxxxx:xxxxx@proxy:3128/x", "https://xxxxx:xxxxx@proxy", "lan"],
   );
+});
+
+test("no error, event or docker info has the password of a proxy or mirror", () => {
+  const isQuiet = ({ message }: Error) => message.includes("a.example") && !message.includes("hunter2");
+  const url = "https://me:hunter2@a.example/";
+  const invalid = "http://me:hunter2@a.example:port";
+  for (const refused of [
+    () => config("--https-proxy", invalid),
+    () => config("--registry-mirror", url, "--registry-mirror", invalid),
+    () => config(url),
+    () => fromFile({ "registry-mirrors": url }),
+    () => fromFile({ "registry-mirrors": [url] }, "--registry-mirror", url),
+    () => fromFile({ proxies: { "http-proxy": url } }, "--http-proxy", "me:hunter2@a.example:3128"),
+    () => config("--log-driver=syslog", "--log-opt=syslog-address=tcp://me:hunter2/x@a.example"),
+    () => config("--log-driver=fluentd", "--log-opt=fluentd-address=me:hunter2@a.example/path"),
+  ]) {
+    assert.throws(refused, isQuiet, String(refused));
+  }
+
+  const made = config("--registry-mirror", url);
+  const shown = [apiSettings(made, { HTTP_PROXY: "me:hunter2@a.example:3128" }), reloadAttributes(made)];
+  assert.doesNotMatch(JSON.stringify(shown), /hunter2/);
 });
 
 const prefix = "unable to configure the Docker daemon with file /d.json: ";

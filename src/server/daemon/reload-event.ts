@@ -1,4 +1,5 @@
 import type { EngineEvent } from "../../core/engine/mod.ts";
+import { shownUrl } from "../../lib/base/shown-url.ts";
 import type { DaemonConfig } from "./config.ts";
 import { usualRuntimeOf } from "./runtime-config.ts";
 
@@ -19,7 +20,7 @@ export function reloadAttributes(config: DaemonConfig): EngineEvent["attributes"
     "max-concurrent-downloads": String(registry.maximumConcurrentDownloads),
     "max-concurrent-uploads": String(registry.maximumConcurrentUploads),
     "max-download-attempts": String(registry.maximumTransferAttempts),
-    "registry-mirrors": JSON.stringify(registry.mirrors),
+    "registry-mirrors": JSON.stringify(registry.mirrors.map(shownUrl)),
     runtimes: runtimes.join(" "),
     "shutdown-timeout": String(config.shutdownTimeoutSeconds),
   };

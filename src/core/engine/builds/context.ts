@@ -7,6 +7,7 @@ import { withSignal } from "../../../lib/base/async.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { withErrorListener } from "../../../lib/base/error-listeners.ts";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import { ConfinedPath } from "../../kernel/files/mod.ts";
 import type { Images } from "../engine.ts";
 import { decompress, detectCompression } from "../images/mod.ts";
@@ -62,7 +63,7 @@ export async function openContext(
   const repository = parseGitAddress(address);
   if (repository !== undefined) return { files: await fetchRepository(repository, files, deps, signal) };
   if (!/^https?:\/\//.test(address)) {
-    throw new EngineError("invalid", `remoteURL (${address}) could not be recognized as URL`);
+    throw new EngineError("invalid", `remoteURL (${shownUrl(address)}) could not be recognized as URL`);
   }
   const { head, all } = await beginningOf((await deps.images.openAddress(address, signal)).body, signal);
   if (isArchive(head)) return await receiveArchive(all, deps, signal);

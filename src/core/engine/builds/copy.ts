@@ -7,6 +7,7 @@ import { basename, dirname, join, posix } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { hasErrno, isUnreadable } from "../../../lib/base/missing.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import { ConfinedPath, wholeCopyOptions } from "../../kernel/files/mod.ts";
 import { startHelper } from "../files/process.ts";
 import { decompress } from "../images/mod.ts";
@@ -169,7 +170,8 @@ async function fetchPart(source: string, action: CopyAction, deps: CopyDeps, sig
     return { ...part, from: filesIn(directory), selection: { ...plain, sources: ["/"] } };
   }
   const name = basename(new URL(source).pathname);
-  if (name === "") throw new EngineError("invalid", `cannot determine filename for source ${JSON.stringify(source)}`);
+  if (name === "")
+    throw new EngineError("invalid", `cannot determine filename for source ${JSON.stringify(shownUrl(source))}`);
   const path = join(place, name);
   const hash = createHash("sha256");
   const { body, modifiedAt } = await deps.images.openAddress(source, signal);

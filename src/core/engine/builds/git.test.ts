@@ -126,3 +126,20 @@ test("git follows redirects and submodules only as the policy allows", { skip },
   await assert.rejects(read(`https://${plain}/leaf`), /ECONNREFUSED/);
   await listen(plainServer);
 });
+
+test("git's errors have no secret of a submodule's address", needsProgram("git"), async (t) => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), "weft-git-"));
+  const root = directory.path;
+  await using server = createServer((request, response) => {
+    if (request.url?.startsWith("/missing")) response.writeHead(404).end();
+    else void serveGit(root, request, response);
+  });
+  const host = await listen(server);
+  makeRepository(root, "top", { url: `http://me:hunter2@${host}/missing`, commit: makeRepository(root, "leaf") });
+
+  const address = { remote: `http://${host}/top`, ref: "HEAD", directory: "" };
+  const deps = { clock: systemClock, environment: () => ({ PATH: process.env["PATH"] }) };
+  await assert.rejects(fetchRepository(address, join(root, "fetched"), deps, t.signal), {
+    message: /^(?!.*hunter2).*\/missing/s,
+  });
+});

@@ -10,6 +10,7 @@ import { HttpAgents } from "../../../lib/base/http-agents.ts";
 import { runInGroup } from "../../../lib/base/process-group.ts";
 import { environmentFor } from "../../../lib/base/program-environment.ts";
 import type { ProxyEnvironment } from "../../../lib/base/proxy-variables.ts";
+import { withShownUrls } from "../../../lib/base/shown-url.ts";
 import { ConfinedPath } from "../../kernel/files/mod.ts";
 import { checkSubmodule, destinationPolicyOf } from "./git-destinations.ts";
 import { GitProxy } from "./git-proxy.ts";
@@ -213,5 +214,7 @@ async function runGit(
     throw new EngineError("unsupported", `building from a git address needs git: ${remedy}`);
   }
   const cause = failure === undefined ? "" : ` (${messageOf(failure)})`;
-  throw new GitFailure("internal", `error fetching: ${output.slice(-maxErrorLength).trim()}${cause}`);
+  // git quotes the addresses of submodules and redirects. One that is cut first would not be recognised.
+  const words = withShownUrls(output).slice(-maxErrorLength).trim();
+  throw new GitFailure("internal", `error fetching: ${words}${cause}`);
 }

@@ -40,9 +40,9 @@ test("names, messages and logs have no password", () => {
   assert.equal(repository.name, "rest:https://me@host.example/path");
   assert.equal(
     repository.redact(`${location}/swarm: correct horse, s3-secret, correct horse`),
-    "rest:https://me@host.example/path/swarm: ***, ***, ***",
+    "rest:https://xxxxx:xxxxx@host.example/path/swarm: ***, ***, ***",
   );
-  assert.throws(() => open(`${location}?`), { message: /^invalid repository "rest:https:\/\/me@host/ });
+  assert.throws(() => open(`${location}?token=hunter2`), { message: /^invalid repository "rest:.*\/path\?xxxxx"/ });
   const printed = [JSON.stringify({ repository }), inspect(repository, { showHidden: true, getters: true, depth: 9 })];
   for (const secret of [...Object.values(secrets), "p@ss"]) assert.ok(!printed.join().includes(secret), secret);
 });

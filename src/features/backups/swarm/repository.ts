@@ -5,6 +5,7 @@
 //   volume-NAME  derived from it            one volume. Only this password goes to the volume's node.
 import { createHash, createHmac } from "node:crypto";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { withShownUrls } from "../../../lib/base/shown-url.ts";
 import type { Repository as RepositoryMessage } from "../../../lib/wire/gen/node_backups_pb.ts";
 
 /** Fields that a kind of storage does not use are empty. */
@@ -33,7 +34,7 @@ export class Repository {
     };
     const problem = problemOf(this.#fields);
     if (problem !== undefined)
-      throw new EngineError("invalid", `invalid repository ${JSON.stringify(this.name)}: ${problem}`);
+      throw new EngineError("invalid", `invalid repository ${JSON.stringify(withShownUrls(this.name))}: ${problem}`);
   }
 
   /** The location without a password. */
@@ -49,9 +50,10 @@ export class Repository {
   redact(text: string): string {
     const { location, password, s3Secret } = this.#fields;
     const inLocation = splitPassword(location).password;
-    return [password, s3Secret]
+    const plain = [password, s3Secret]
       .filter((secret) => secret !== "")
       .reduce((rest, secret) => rest.replaceAll(secret, "***"), text.replaceAll(`:${inLocation}@`, "@"));
+    return withShownUrls(plain);
   }
 
   ofSwarm(): Repository {

@@ -67,5 +67,5 @@ test("an address names one server, and its error repeats no password", () => {
   for (const text of ["http://*.example.com", "http://a.example:0"])
     assert.throws(() => parse(text), /is not one server/);
   assert.throws(() => parse("http://a$b.example"), /a\$b\.example/);
-  assert.throws(() => parse("http://me:secret@a.example"), /"http:\/\/…@a.example" is not an address/);
+  assert.throws(() => parse("http://me:secret@a.example"), /"http:\/\/xxxxx:xxxxx@a.example" is not an address/);
 });

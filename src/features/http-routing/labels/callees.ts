@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import { getOwn } from "../../../lib/base/records.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import type { Callee } from "../middlewares.ts";
 import { type ServiceFacts, stackOf } from "./target.ts";
 import { LabelError, parseHost, parseTarget } from "./values.ts";
@@ -49,10 +50,7 @@ export function parseCalled(
   const [, origin = "", path = ""] = /^(https?:\/\/[^/?#@]+)([^#]*)$/i.exec(text.trim()) ?? [];
   const url = URL.parse(origin);
   if (url === null)
-    throw new LabelError(
-      label,
-      `${JSON.stringify(text.replace(/\/\/.*@/, "//…@"))} is not an address such as http://auth:9091/verify`,
-    );
+    throw new LabelError(label, `${JSON.stringify(shownUrl(text))} is not an address such as http://auth:9091/verify`);
   const isTls = url.protocol === "https:";
   const port = Number(url.port || (isTls ? 443 : 80));
   const address = url.hostname.replace(/^\[(.*)\]$/, "$1");

@@ -6,6 +6,7 @@ import type { Labels } from "../../../lib/base/labels/model.ts";
 import { findLabel, type LabelValue, labelNamesOf, readLabel } from "../../../lib/base/labels/read.ts";
 import { type LabelName, labelTable } from "../../../lib/base/labels/table.ts";
 import { nearestName } from "../../../lib/base/nearest-name.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import { isSafeToken } from "../haproxy/tokens.ts";
 import type { FaultCode, LabelProblem } from "../model.ts";
 
@@ -101,7 +102,7 @@ export function parseAddress(label: string, text: string): Address {
   const [, scheme = "", name = "", port = "", path = ""] =
     /^(https?):\/\/([^/:?#@]+)(?::(\d+))?(\/[^?#]*)?$/.exec(text.trim()) ?? [];
   if (scheme !== "http" && scheme !== "https") {
-    throw new LabelError(label, `${JSON.stringify(text)} is not an address such as https://a.example`);
+    throw new LabelError(label, `${JSON.stringify(shownUrl(text))} is not an address such as https://a.example`);
   }
   const host = parseHost(label, name);
   if (host.startsWith("*")) throw new LabelError(label, `${JSON.stringify(text)} is more than one address`);

@@ -74,3 +74,14 @@ test("an authority with HTTPS cannot name a URL with plain HTTP", needsProgram("
   await assert.rejects(use({}, other), { message: refusal });
   assert.deepEqual(requested, []);
 });
+
+test("errors have no secret of the authority's URL", async (t) => {
+  await using server = createServer((_request, response) => response.end("{}"));
+  const port = await freePort();
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  const directoryUrl = `http://me:hunter2@127.0.0.1:${port}/directory?key=hunter2`;
+  const account = accountOf({ directoryUrl, rootPem: undefined, email: "" }, new Secret(newAccountKey()));
+  const client = new AcmeClient({ ...account, binding: undefined, environment: {} });
+  t.after(() => client.close());
+  assert.throws(() => client.urlOf("newOrder"), { message: /^(?!.*hunter2).*\/directory/ });
+});

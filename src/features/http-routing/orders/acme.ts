@@ -10,6 +10,7 @@ import type { ProxyEnvironment } from "../../../lib/base/proxy-variables.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { backoffMs } from "../../../lib/base/retry.ts";
 import type { Secret } from "../../../lib/base/secret.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import { NameRefusal, reasonsInText } from "./refused-names.ts";
 
 /** An error, as the authority describes it (RFC 8555 section 6.7.1). */
@@ -143,7 +144,9 @@ export class AcmeClient {
   urlOf(name: string): string {
     const url = getOwn(this.#directory, name);
     if (typeof url === "string") return url;
-    throw new Error(`the certificate authority's directory at ${this.#options.directoryUrl} has no URL for ${name}`);
+    throw new Error(
+      `the certificate authority's directory at ${shownUrl(this.#options.directoryUrl)} has no URL for ${name}`,
+    );
   }
 
   /** Finds the key's account, or creates it. */
@@ -217,7 +220,7 @@ export class AcmeClient {
       signal.throwIfAborted();
       if (error instanceof DestinationError) throw error;
       const Failure = error instanceof TimeoutError ? Silence : Outage;
-      throw new Failure(0, `the certificate authority at ${url} did not respond: ${messageOf(error)}`);
+      throw new Failure(0, `the certificate authority at ${shownUrl(url)} did not respond: ${messageOf(error)}`);
     });
     this.#nonce = String(response.headers["replay-nonce"] ?? "");
     return response;
@@ -250,7 +253,7 @@ function contentOf<T>(url: string, response: HttpResponse, content: Content<T>):
   const isDecision = status === tooManyRequests || (status >= 400 && status < 500 && problem !== undefined);
   if (isDecision) throw refusalOf(response, problem ?? {});
 
-  const returned = `the certificate authority at ${url} returned status ${status}`;
+  const returned = `the certificate authority at ${shownUrl(url)} returned status ${status}`;
   const detail = problem?.detail === undefined ? "" : `: ${problem.detail}`;
   throw new Outage(
     retryAfterIn(response),

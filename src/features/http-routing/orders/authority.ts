@@ -4,6 +4,7 @@ import { webcrypto } from "node:crypto";
 import * as x509 from "@peculiar/x509";
 import type { ProxyEnvironment } from "../../../lib/base/proxy-variables.ts";
 import type { Secret } from "../../../lib/base/secret.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import { thumbprintOf } from "./account-key.ts";
 import { type AccountBinding, AcmeClient, TemporaryRefusal } from "./acme.ts";
 import { findOrder, finishOrder, newOrder, type OrderSteps } from "./direct-order.ts";
@@ -91,9 +92,12 @@ export async function orderCertificate(
     return `${keyPem}\n${await orderWithLego(lego, until)}`;
   } catch (error) {
     if (!timeout.aborted || error instanceof NameRefusal) throw error;
-    throw new Error(`the order at ${account.directoryUrl} was not finished within ${Math.round(timeoutMs / 1000)} s`, {
-      cause: error,
-    });
+    throw new Error(
+      `the order at ${shownUrl(account.directoryUrl)} was not finished within ${Math.round(timeoutMs / 1000)} s`,
+      {
+        cause: error,
+      },
+    );
   } finally {
     client.close();
     // A record that is left behind does no harm, and must not make the order fail.

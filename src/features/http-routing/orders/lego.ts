@@ -10,6 +10,7 @@ import { environmentFor } from "../../../lib/base/program-environment.ts";
 import { findProgram } from "../../../lib/base/programs.ts";
 import type { ProxyEnvironment } from "../../../lib/base/proxy-variables.ts";
 import type { Secret } from "../../../lib/base/secret.ts";
+import { withShownUrls } from "../../../lib/base/shown-url.ts";
 import { NameRefusal, reasonsInText } from "./refused-names.ts";
 
 export interface DnsProvider {
@@ -147,7 +148,7 @@ function lastEntryOf(output: string): string {
 export function explain(output: string, credentials: ReadonlyMap<string, string>): string {
   let reason = lastEntryOf(output).replaceAll("\n", " ");
   for (const [name, value] of credentials) if (value.length >= 8) reason = reason.replaceAll(value, `[${name}]`);
-  reason = reason.replace(
+  reason = withShownUrls(reason).replace(
     /^[\d/]+ [\d:]+ (?:Could not obtain certificates:\s*error: one or more domains had a problem:)?\s*/,
     "",
   );

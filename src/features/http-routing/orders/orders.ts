@@ -1,6 +1,7 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { messageOf } from "../../../lib/base/errors.ts";
 import type { Log } from "../../../lib/base/log.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import { Wakeup } from "../../../lib/base/wakeup.ts";
 import { type ProxyCertificate, readCertificate } from "../certificates.ts";
 import type { RoutedService } from "../model.ts";
@@ -207,7 +208,7 @@ async function orderNext(options: OrdersOptions, memory: Memory, signal: AbortSi
     await fail(shut, { countOf: (before) => Math.max(before, 2) });
     if (open.length === 0) continue;
     try {
-      log.info("ordering a certificate", { names: open.join(), authority: account.directoryUrl });
+      log.info("ordering a certificate", { names: open.join(), authority: shownUrl(account.directoryUrl) });
       const isReplaced = (name: string) => open.includes(name) || needless.has(name) || !wanted.includes(name);
       const earlier = known.filter((one) => one.isOrdered && one.names.some(isIn(open)) && one.names.every(isReplaced));
       const [replaces] = earlier.flatMap(({ id }) => renewals.idOf(id) ?? []);

@@ -10,6 +10,7 @@ import {
   type ReceiverOfBuild as Receiver,
 } from "../../../core/engine/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { withShownUrls } from "../../../lib/base/shown-url.ts";
 import type { ClientSession } from "./client-session.ts";
 import type { FrontendOptions } from "./options.ts";
 
@@ -58,7 +59,10 @@ export function namedContextsOf(
           return [name, { write: (receiver, until) => fetchNamed(session, { name: rest, receiver }, until) }];
         if (/^(?:https?|git|ssh)$/.test(kind) || value.startsWith("git@")) return [name, { address: value }];
       }
-      throw new EngineError("unsupported", `not supported by this version of weftd: --build-context ${name}=${value}`);
+      throw new EngineError(
+        "unsupported",
+        `not supported by this version of weftd: --build-context ${name}=${withShownUrls(value)}`,
+      );
     }),
   );
 }

@@ -5,6 +5,7 @@ import { errorResponse } from "../../../lib/api/errors.ts";
 import { hasDockersRules } from "../../../lib/api/version.ts";
 import { AsyncQueue } from "../../../lib/base/async.ts";
 import { invalid, messageOf } from "../../../lib/base/errors.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import type { ApiModules, Route } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 
@@ -43,13 +44,13 @@ function create(call: Call, modules: ApiModules): Promise<Reply> {
     // compat: an address without a scheme means http.
     const url = /^[a-z]+:\/\//i.test(source) ? source : `http://${source}`;
     const archive = source === "-" ? call.body : (await modules.images.openAddress(url, call.gone)).body;
-    if (source !== "-") progress({ status: `Downloading from ${source}` });
+    if (source !== "-") progress({ status: `Downloading from ${shownUrl(source)}` });
     const id = await modules.images.import(
       archive,
       {
         ...(repository === "" ? {} : { reference: tag === "" ? repository : `${repository}:${tag}` }),
         // compat: by default the message names the source of the file.
-        message: query.text("message") || (source === "-" ? "" : `Imported from ${source}`),
+        message: query.text("message") || (source === "-" ? "" : `Imported from ${shownUrl(source)}`),
         changes: query.all("changes"),
         ...(platform === undefined ? {} : { platform }),
       },

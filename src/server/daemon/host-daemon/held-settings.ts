@@ -4,6 +4,7 @@
 import { parseGoBool } from "../../../lib/base/go-values.ts";
 import type { InstallationRecord } from "../../../lib/base/host-records.ts";
 import { isUnspecified, tryParseIp } from "../../../lib/base/ip.ts";
+import { withShownUrls } from "../../../lib/base/shown-url.ts";
 import { type Argument, formatArgument } from "../command-line.ts";
 import { options } from "../options.ts";
 import type { Given, Value } from "../values.ts";
@@ -152,5 +153,5 @@ export function describeHeld(written: Written, record: InstallationRecord): read
 
 /** The options of proxies, log drivers and cluster stores may have passwords. */
 function withoutSecrets(text: string): string {
-  return text.replace(/^(--(?:https?-proxy|log-opt|cluster-store(?:-opt)?|registry-mirror))=.*/s, "$1");
+  return withShownUrls(text).replace(/^(--(?:https?-proxy|log-opt|cluster-store(?:-opt)?|registry-mirror))=.*/s, "$1");
 }

@@ -4,6 +4,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { hasCode, messageOf } from "../../../lib/base/errors.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { Secret } from "../../../lib/base/secret.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import type { ClusterSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import {
   type CAConfig,
@@ -14,7 +15,7 @@ import {
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { createAuthority, crossSign, type Sources } from "../../shared/ca/authority.ts";
 import { createRootRequest } from "../../shared/ca/cross-sign-request.ts";
-import { type ExternalCas, shownUrl } from "../../shared/ca/external-cas.ts";
+import type { ExternalCas } from "../../shared/ca/external-cas.ts";
 import {
   allowsIntermediates,
   checkGivenRoot,

@@ -127,6 +127,9 @@ describe("an external CA", needsProgram("openssl"), () => {
       /it answered 404: no such page/,
     );
     await assert.rejects(sign({}, ["http://127.0.0.1/"]), /invalid HTTP scheme/);
+    for (const invalid of ["http://weaver:warp@127.0.0.1/", "https://weaver:warp@127.0.0.1:port/"]) {
+      await assert.rejects(sign({}, [invalid]), { message: /^(?!.*warp).*invalid .*127\.0\.0\.1/ });
+    }
     const withPassword = url.replace("https://", "https://weaver:warp@");
     const isQuiet = ({ message }: Error) => /it refused/.test(message) && !/weaver|warp/.test(message);
     await assert.rejects(sign({ success: false }, [withPassword]), isQuiet);

@@ -3,6 +3,7 @@ import { connect as tlsConnect } from "node:tls";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
 import { fetchText } from "../../../lib/base/http-client.ts";
+import { shownUrl } from "../../../lib/base/shown-url.ts";
 import type { NodeCredentials } from "./model.ts";
 import { isForeignCertificate } from "./tls-errors.ts";
 
@@ -121,19 +122,16 @@ export class ExternalCas {
 
 /** Parses the address of an external CA. @throws {EngineError} `invalid` unless it is an https address. */
 export function parseCaUrl(text: string): URL {
-  if (!URL.canParse(text)) throw new EngineError("invalid", `invalid external CA URL ${JSON.stringify(text)}`);
+  if (!URL.canParse(text))
+    throw new EngineError("invalid", `invalid external CA URL ${JSON.stringify(shownUrl(text))}`);
   const url = new URL(text);
   if (url.protocol !== "https:") {
-    throw new EngineError("invalid", `invalid HTTP scheme in external CA URL ${JSON.stringify(text)}: expected https`);
+    throw new EngineError(
+      "invalid",
+      `invalid HTTP scheme in external CA URL ${JSON.stringify(shownUrl(text))}: expected https`,
+    );
   }
   return url;
-}
-
-/** The address for messages and logs, without the name and password that it may contain. */
-export function shownUrl(text: string): string {
-  if (!URL.canParse(text)) return JSON.stringify(text);
-  const { protocol, host, pathname } = new URL(text);
-  return `${protocol}//${host}${pathname}`;
 }
 
 function certificateIn(response: string): Uint8Array {

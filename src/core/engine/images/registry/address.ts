@@ -1,5 +1,6 @@
 import { DestinationPolicy } from "../../../../lib/base/destination-policy.ts";
 import { EngineError } from "../../../../lib/base/errors.ts";
+import { shownUrl } from "../../../../lib/base/shown-url.ts";
 import type { FetchedContent } from "../../engine.ts";
 import type { RegistryOptions } from "./client.ts";
 import { statusLine, TransportError } from "./errors.ts";
@@ -13,7 +14,7 @@ import { HttpTransport } from "./transport.ts";
  */
 export async function openAddress(url: string, options: RegistryOptions, signal: AbortSignal): Promise<FetchedContent> {
   if (!/^https?:/i.test(url) || !URL.canParse(url)) {
-    throw new EngineError("invalid", `invalid source ${JSON.stringify(url)}: not an HTTP URL`);
+    throw new EngineError("invalid", `invalid source ${JSON.stringify(shownUrl(url))}: not an HTTP URL`);
   }
   const policy = new DestinationPolicy({ start: url, remedy: () => "if you trust that address, name it yourself" });
   using transport = new HttpTransport({ ...options, tls: { ca: [], pairs: [] }, verifyTls: true, policy });
@@ -22,7 +23,7 @@ export async function openAddress(url: string, options: RegistryOptions, signal:
     const modifiedAt = new Date(String(headers["last-modified"]));
     if (status === 200) return { body, modifiedAt: Number.isNaN(modifiedAt.getTime()) ? undefined : modifiedAt };
     body.destroy();
-    throw new EngineError("internal", `Get ${JSON.stringify(url)}: received status ${statusLine(status)}`);
+    throw new EngineError("internal", `Get ${JSON.stringify(shownUrl(url))}: received status ${statusLine(status)}`);
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof TransportError) throw new EngineError("internal", error.message, { cause: error });

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { shownUrl } from "../../../../lib/base/shown-url.ts";
 import { text, withFieldNames } from "../../../../lib/wire/json/go-fields.ts";
 import type { RegistryAuth } from "../../engine.ts";
 import { type Challenge, parseChallenges } from "./challenge.ts";
@@ -86,7 +87,7 @@ export class Authorizer {
     const basic = this.#basic();
     if (basic === undefined) {
       const verb = request.method[0] + request.method.slice(1).toLowerCase();
-      throw new TransportError(`${verb} "${request.url}": no basic auth credentials`, false);
+      throw new TransportError(`${verb} "${shownUrl(request.url)}": no basic auth credentials`, false);
     }
     return basic;
   }

@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { EngineError, messageOf } from "../../../../lib/base/errors.ts";
 import { allVisible } from "../../../../lib/base/foreign-text.ts";
+import { withShownUrls } from "../../../../lib/base/shown-url.ts";
 import { familiarName, familiarString, type Reference } from "../reference.ts";
 
 /** A registry's error: the status and its error codes, if any (distribution spec, "Error Codes"). */
@@ -9,7 +10,8 @@ export class RegistryError extends Error {
   readonly codes: readonly string[];
 
   constructor(status: number, codes: readonly string[], message: string) {
-    super(message);
+    // A registry that is a cache may quote the signed URL at which it has failed.
+    super(withShownUrls(message));
     this.name = "RegistryError";
     this.status = status;
     this.codes = codes;

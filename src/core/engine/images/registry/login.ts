@@ -1,4 +1,5 @@
 import { EngineError, messageOf } from "../../../../lib/base/errors.ts";
+import { shownUrl } from "../../../../lib/base/shown-url.ts";
 import type { RegistryAuth } from "../../engine.ts";
 import { Authorizer } from "./authorizer.ts";
 import { openTransport, ping, type RegistryOptions } from "./client.ts";
@@ -34,7 +35,7 @@ export function registryDomain(serverAddress: string): string {
 export async function logIn(auth: RegistryAuth, options: RegistryOptions, signal: AbortSignal): Promise<Login> {
   const domain = registryDomain(auth.serverAddress);
   if (!/^[\w.:[\]-]+$/.test(domain)) {
-    throw new EngineError("invalid", `unable to parse server address: ${JSON.stringify(auth.serverAddress)}`);
+    throw new EngineError("invalid", `unable to parse server address: ${JSON.stringify(shownUrl(auth.serverAddress))}`);
   }
   let failure: unknown;
   for await (const endpoint of endpointsFor(domain, options.insecureRegistries)) {

@@ -7,6 +7,7 @@ import { messageOf } from "../../../../lib/base/errors.ts";
 import { connectTimeoutMs, HttpAgents } from "../../../../lib/base/http-agents.ts";
 import { BodyTooLargeError, readBody, TimeoutError } from "../../../../lib/base/http-client.ts";
 import type { ProxyEnvironment } from "../../../../lib/base/proxy-variables.ts";
+import { shownUrl } from "../../../../lib/base/shown-url.ts";
 import type { Endpoint, RegistryTls } from "./endpoint.ts";
 import { TransportError } from "./errors.ts";
 
@@ -180,7 +181,7 @@ function feed(request: ClientRequest, source: AsyncIterable<Uint8Array>): void {
 
 function failure(method: string, url: string, reason: string, retryable: boolean, cause?: unknown): TransportError {
   const verb = method[0] + method.slice(1).toLowerCase();
-  return new TransportError(`${verb} "${url}": ${reason}`, retryable, { cause });
+  return new TransportError(`${verb} "${shownUrl(url)}": ${reason}`, retryable, { cause });
 }
 
 interface SystemError extends Error {

@@ -2,6 +2,7 @@ import { createHash, createHmac } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { setOwn } from "../../../../lib/base/records.ts";
+import { shownUrl } from "../../../../lib/base/shown-url.ts";
 import { fieldsOf, HttpClient, type HttpRequest } from "./http.ts";
 import { type Options, refuse } from "./options.ts";
 import { type Environment, sorted } from "./sink.ts";
@@ -44,7 +45,9 @@ export async function findCredentials(
 
 /** Without the slash the path could name another host. */
 function atAgent(path: string): string {
-  return path.startsWith("/") ? ecsAgent + path : refuse(`the credentials endpoint "${path}" must begin with "/"`);
+  return path.startsWith("/")
+    ? ecsAgent + path
+    : refuse(`the credentials endpoint "${shownUrl(path)}" must begin with "/"`);
 }
 
 async function served(request: HttpRequest, signal: AbortSignal): Promise<AwsCredentials> {

@@ -1,3 +1,4 @@
+import { shownUrl } from "../../../../lib/base/shown-url.ts";
 import { regularExpression } from "../regular-expression.ts";
 import { type AwsCredentials, findCredentials, queryInstanceMetadata, signed } from "./aws-account.ts";
 import { describe, fieldsOf, HttpClient, type HttpRequest } from "./http.ts";
@@ -110,7 +111,7 @@ function callerOf(options: Options, context: SinkContext & { readonly client: Ht
   const environment = context.environment();
   const endpoint = options["awslogs-endpoint"];
   if (endpoint && !/^https?:$/.test(URL.parse(endpoint)?.protocol ?? "")) {
-    refuse(`awslogs-endpoint "${endpoint}" must begin with https:// or http://`);
+    refuse(`awslogs-endpoint "${shownUrl(endpoint)}" must begin with https:// or http://`);
   }
   let region = options["awslogs-region"] || environment["AWS_REGION"];
   if (region && !/^[\w-]+$/.test(region)) refuse(`"${region}" is not the name of an AWS region`);

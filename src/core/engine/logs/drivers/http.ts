@@ -2,6 +2,7 @@ import type { AgentOptions } from "node:https";
 import { systemClock } from "../../../../lib/base/clock.ts";
 import { HttpAgents } from "../../../../lib/base/http-agents.ts";
 import { fetchStream } from "../../../../lib/base/http-client.ts";
+import { shownUrl } from "../../../../lib/base/shown-url.ts";
 import type { Environment } from "./sink.ts";
 
 const maxResponseBytes = 64 << 10;
@@ -54,8 +55,7 @@ export class HttpClient implements Disposable {
 }
 
 export function describe({ method, url }: HttpRequest, { status, text }: HttpResponse): string {
-  const { origin, pathname } = new URL(url);
-  return `${method} ${origin}${pathname} was answered with ${status}: ${text.slice(0, 1024)}`;
+  return `${method} ${shownUrl(url)} was answered with ${status}: ${text.slice(0, 1024)}`;
 }
 
 /** The fields of a JSON object that are texts or numbers. An error would quote the text, which may be a secret. */

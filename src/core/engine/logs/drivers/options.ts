@@ -3,6 +3,7 @@
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { notGoBool, parseGoBool, parseGoDuration, parseGoSize } from "../../../../lib/base/go-values.ts";
 import { getOwn } from "../../../../lib/base/records.ts";
+import { shownUrl } from "../../../../lib/base/shown-url.ts";
 import { regularExpression } from "../regular-expression.ts";
 
 export type Options = Readonly<Record<string, string>>;
@@ -102,9 +103,15 @@ export function integerIn(text: string, min: number, max = Number.MAX_SAFE_INTEG
 
 /** Splits `scheme://host:port/path`. `URL` would change the letters of a path, and refuse an address without a host. */
 function partsOf(address: string, prefix = "") {
-  const [, scheme = "", authority = "", path = ""] = /^([a-z][\w+.-]*):(?:\/\/([^/]*))?(.*)$/is.exec(address) ?? [];
+  // compat: a user and password are ignored. As a part of the host, they would be in the error of each lookup.
+  const [, scheme = "", authority = "", path = ""] =
+    /^([a-z][\w+.-]*):(?:\/\/(?:[^/]*@)?([^/]*))?(.*)$/is.exec(address) ?? [];
   const [, bracketed, plain = "", port] = /^(?:\[(.*)\]|(.*?))(?::([^:\]]*))?$/s.exec(authority) ?? [];
-  if (port && !/^\d+$/.test(port)) refuse(`${prefix}parse "${address}": invalid port ":${port}" after host`);
+  if (port && !/^\d+$/.test(port)) {
+    // Before a later "@", this is the beginning of a password with a slash.
+    const quoted = path.includes("@") ? "" : ` ":${port}"`;
+    refuse(`${prefix}parse "${shownUrl(address)}": invalid port${quoted} after host`);
+  }
   if (Number(port) > 65535) refuse(`${prefix}invalid port: strconv.ParseUint: parsing "${port}": value out of range`);
   return { scheme: scheme.toLowerCase(), host: bracketed ?? plain, port: port ? Number(port) : undefined, path };
 }
@@ -155,7 +162,7 @@ export function parseFluentd(options: Options) {
 }
 
 function fluentdAddress(text: string): Address {
-  const prefix = `invalid fluentd-address (${text}): `;
+  const prefix = `invalid fluentd-address (${shownUrl(text)}): `;
   const { scheme, host, port = 24224, path } = partsOf(text.includes("://") ? text : `tcp://${text}`, prefix);
   if (scheme === "unix") return /^\/*$/.test(path) ? refuse(`${prefix}path is empty`) : { scheme, path };
   if (scheme !== "tcp" && scheme !== "tls") refuse(`${prefix}unsupported scheme: '${scheme}'`);

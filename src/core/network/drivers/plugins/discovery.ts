@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { EngineError, messageOf } from "../../../../lib/base/errors.ts";
 import { pathExists } from "../../../../lib/base/missing.ts";
 import { getOwn } from "../../../../lib/base/records.ts";
+import { shownUrl } from "../../../../lib/base/shown-url.ts";
 
 /** The directories where plugins announce themselves (reference: network-data-plane 12.1). */
 export interface PluginDirectories {
@@ -96,7 +97,10 @@ function addressOf(file: string, url: string, tls: PluginTls): PluginAddress {
   if (url.startsWith("unix://")) return { kind: "unix", path: url.slice("unix://".length) };
   const http = url.replace(/^tcp:\/\//, tls.certificateFile === undefined ? "http://" : "https://");
   if (!URL.canParse(http) || !/^https?:/.test(http)) {
-    throw new EngineError("invalid", `plugin file ${file} has an invalid address: ${JSON.stringify(url)} is not a URL`);
+    throw new EngineError(
+      "invalid",
+      `plugin file ${file} has an invalid address: ${JSON.stringify(shownUrl(url))} is not a URL`,
+    );
   }
   return http.startsWith("https:") ? { kind: "https", url: http, tls } : { kind: "http", url: http };
 }
