@@ -21,6 +21,7 @@ import type { UnderlayDirectory } from "../../lib/wire/gen/underlay_pb.ts";
 import type { SessionPath } from "../shared/address-problem.ts";
 import type { CertificateStore } from "../shared/ca/certificate-store.ts";
 import { identityOf, parseBundle } from "../shared/ca/chain.ts";
+import { expiryOf } from "../shared/ca/expiry.ts";
 import { type NodeCredentials, type Role, roleOf } from "../shared/ca/model.ts";
 import type { ManagerRoute } from "../shared/connection.ts";
 import { defaultDataPathPort } from "../shared/defaults.ts";
@@ -292,8 +293,8 @@ export class ActiveNode implements AsyncDisposable {
   /** When the certificates of this node and of its root expire. While a root is being replaced, the old one counts. */
   get certificatesEnd(): { readonly node: Date; readonly root: Date } | undefined {
     const { chainPem, rootPem } = this.#renewal.credentials;
-    const [[leaf], [root]] = [parseBundle(chainPem), parseBundle(rootPem)];
-    return leaf && root && { node: leaf.validToDate, root: root.validToDate };
+    const [node, root] = [expiryOf(chainPem), expiryOf(rootPem)];
+    return node && root && { node, root };
   }
 
   /** Why this node does not work, for `docker info`. */

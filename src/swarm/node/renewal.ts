@@ -8,6 +8,7 @@ import { backoffMs } from "../../lib/base/retry.ts";
 import { Wakeup } from "../../lib/base/wakeup.ts";
 import type { CertificateStore } from "../shared/ca/certificate-store.ts";
 import { parseBundle, verifyChain, verifyRoots } from "../shared/ca/chain.ts";
+import { expiryOf } from "../shared/ca/expiry.ts";
 import type { NodeCredentials } from "../shared/ca/model.ts";
 import { type FreshPeriod, freshPeriodOf } from "../shared/ca/renewal.ts";
 import type { ManagerConnection } from "../shared/connection.ts";
@@ -78,8 +79,8 @@ export class Renewal {
 
   /** Whether managers no longer accept this node. */
   get isExpired(): boolean {
-    const [leaf] = parseBundle(this.#credentials.chainPem);
-    return leaf !== undefined && leaf.validToDate < this.#options.clock.wall();
+    const end = expiryOf(this.#credentials.chainPem);
+    return end !== undefined && end < this.#options.clock.wall();
   }
 
   /** Accepts a new trust bundle if our own certificate is valid under it (reference: swarm-control-plane 8.2). */

@@ -25,7 +25,8 @@ export function swarmInfoOf(
   const lost = lostAddress && `${lostAddress.what}: ${lostAddress.remedy}`;
   const { node } = runtime;
   const control = own.managing?.control;
-  const nodes = control?.nodes() ?? [];
+  // Most callers only want this node's id or role, so the other nodes are read on demand.
+  const nodes = () => control?.nodes() ?? [];
   const member = membership?.kind === "member" ? membership : undefined;
   // compat: in these words, and the node stays active.
   const isLeaderless = control !== undefined && own.managing?.quorum.leader === undefined;
@@ -50,13 +51,17 @@ export function swarmInfoOf(
     remoteManagers: node?.managers ?? [],
     aloneMs: node?.agent.aloneMs ?? 0,
     isLeaderless,
-    nodes: nodes.length,
-    managers: nodes.filter(({ role }) => role === NodeRole.MANAGER).length,
-    labelWarnings: nodes.flatMap((member) =>
-      labelWarnings(member.spec?.annotations?.labels ?? {}, "node").map(
-        (text) => `node ${nameOfNode(member)}: ${text}`,
-      ),
-    ),
+    get nodes() {
+      return nodes().length;
+    },
+    get managers() {
+      return nodes().filter(({ role }) => role === NodeRole.MANAGER).length;
+    },
+    get labelWarnings() {
+      return nodes().flatMap((one) =>
+        labelWarnings(one.spec?.annotations?.labels ?? {}, "node").map((text) => `node ${nameOfNode(one)}: ${text}`),
+      );
+    },
     cluster: control?.cluster(),
   };
 }
