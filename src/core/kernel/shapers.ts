@@ -14,9 +14,8 @@ import type { Shaper } from "./model.ts";
 import { loadModules } from "./modules.ts";
 import type { MessageBuilder } from "./netlink/codec.ts";
 import {
-  decodeQdisc,
   deleteQdisc,
-  dumpQdiscs,
+  listQdiscs,
   newByteFifo,
   newFairQueue,
   newHtb,
@@ -66,7 +65,7 @@ export async function ensureShaper(
 
   const linkIndex = currentIndexOf(namespaces, name, step.object);
   const send = (message: MessageBuilder) => namespaces.get(ns).route().request(name, message);
-  const found = qdiscsOf(namespaces.get(ns)).filter((qdisc) => qdisc.linkIndex === linkIndex);
+  const found = qdiscsOf(namespaces.get(ns), linkIndex);
   if (!isRepair && isComplete(found, shaper)) return undefined;
 
   // A waiting packet that is larger than the new burst would block the queue for ever.
@@ -116,9 +115,9 @@ function priorityQueues(linkIndex: number, { queueBytes }: Shaper): readonly Mes
   ];
 }
 
-export function qdiscsOf(namespace: OpenNamespace): readonly QdiscRecord[] {
+export function qdiscsOf(namespace: OpenNamespace, linkIndex?: number): readonly QdiscRecord[] {
   try {
-    return namespace.route().dump("list qdiscs", dumpQdiscs).map(decodeQdisc);
+    return listQdiscs(namespace.route(), linkIndex);
   } catch (error) {
     // The kernel has no traffic control.
     if (error instanceof KernelError && error.errno === errno.EOPNOTSUPP) return [];

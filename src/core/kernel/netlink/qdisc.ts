@@ -1,7 +1,7 @@
 // Traffic control: qdiscs and their classes (linux/pkt_sched.h). A handle has its major number in the upper 16 bits.
 import type { Shaper } from "../model.ts";
 import { MessageBuilder, type NetlinkMessage, splitPayload } from "./codec.ts";
-import { flags } from "./socket.ts";
+import { flags, type NetlinkSocket } from "./socket.ts";
 import { RTM_NEWQDISC, TCA, words } from "./tc.ts";
 
 const RTM_DELQDISC = 37;
@@ -92,13 +92,18 @@ export function deleteQdisc(at: QdiscLocation): MessageBuilder {
   return message(RTM_DELQDISC, 0, at);
 }
 
-/** Lists those of all links. */
-export function dumpQdiscs(): MessageBuilder {
-  return new MessageBuilder(RTM_GETQDISC, flags.request | flags.dump).raw(new Uint8Array(headerBytes));
+/** Lists the qdiscs of one link, or of all. @throws {KernelError} or {DecodeError} */
+export function listQdiscs(socket: NetlinkSocket, linkIndex?: number): readonly QdiscRecord[] {
+  const header = words(0, linkIndex ?? 0, 0, 0, 0);
+  const request = () => new MessageBuilder(RTM_GETQDISC, flags.request | flags.dump).raw(header);
+  // Most kernels ignore the link, and decoding all qdiscs would cost more than listing them.
+  const isWanted = ({ payload }: NetlinkMessage) =>
+    linkIndex === undefined || header.subarray(4, 8).every((byte, at) => byte === payload[4 + at]);
+  return socket.dump("list qdiscs", request).filter(isWanted).map(decodeQdisc);
 }
 
 /** @throws {DecodeError} */
-export function decodeQdisc(received: NetlinkMessage): QdiscRecord {
+function decodeQdisc(received: NetlinkMessage): QdiscRecord {
   const { fixed, attributes } = splitPayload(received, "tcmsg", headerBytes);
   const kind = attributes.string(TCA.KIND) ?? "";
   // struct tc_stats: u64 bytes, then u32 packets, drops, overlimits, two rates, length, backlog, and perhaps padding.
