@@ -13,6 +13,7 @@ const { values: options } = parseArgs({
     mesh: { type: "boolean", default: false },
     minutes: { type: "string", default: "8" },
     idle: { type: "string", default: "60" },
+    runs: { type: "string", default: "2" },
   },
 });
 const hosts = Number(options.hosts);
@@ -24,7 +25,7 @@ const workload = {
 };
 
 type Contender = Pick<Engine, "name" | "commit">;
-type Results = Map<Contender, ScaleFigures>;
+type Results = (readonly [Contender, ScaleFigures])[];
 
 const contenders: readonly Contender[] = [
   { name: "weft" },
@@ -78,18 +79,21 @@ async function main(signal: AbortSignal): Promise<boolean> {
   if (hosts < 2) throw new RangeError(`--hosts is ${hosts}: expected at least 2, a manager and a worker`);
   if (options.mesh && options.engine === "docker") throw new RangeError("--mesh runs Weft alone: leave out --engine");
   const only = options.mesh ? "weft" : options.engine;
-  const results: Results = new Map();
+  const chosen = contenders.filter(({ name }) => only === undefined || only === name);
+  const results: Results = [];
   try {
-    for (const contender of contenders) {
-      if (only !== undefined && only !== contender.name) continue;
-      await using engine = await open(contender);
-      results.set(contender, await measureScale(engine, workload, signal));
+    for (let run = 0; run < Number(options.runs); run++) {
+      // The engine that runs first can be slower by over a tenth, so the order alternates.
+      for (const contender of run % 2 === 0 ? chosen : chosen.toReversed()) {
+        await using engine = await open(contender);
+        results.push([contender, await measureScale(engine, workload, signal)]);
+      }
     }
   } finally {
     // One engine's figures are still of use if the other fails.
-    if (results.size > 0) console.log(table(rowsOf(results)));
+    if (results.length > 0) console.log(table(rowsOf(results)));
   }
-  return results.values().every(({ startMs }) => startMs !== undefined);
+  return results.every(([, { startMs }]) => startMs !== undefined);
 }
 
 // All daemons start at once, and share the processors.

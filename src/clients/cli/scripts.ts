@@ -144,10 +144,11 @@ export const scriptCommands = allNeeding("sources", [
       mesh: { about: "give each service a virtual IP and a published port; runs Weft alone" },
       minutes: { about: "how long to wait for all tasks to start (default 8)", value: "M", takes: wholeNumber },
       idle: { about: "how long to measure the idle swarm (default 60)", value: "SECONDS", takes: wholeNumber },
+      runs: { about: "the number of runs of each engine (default 2)", value: "COUNT", takes: wholeNumber },
     },
     example: "weft bench scale --hosts 10 --tasks 200",
     run: (given) => {
-      const flags = flagsOf(given, "hosts", "tasks", "engine", "minutes", "idle");
+      const flags = flagsOf(given, "hosts", "tasks", "engine", "minutes", "idle", "runs");
       return runScript("bench/scale-run.ts", given.has("mesh") ? [...flags, "--mesh"] : flags);
     },
   },
