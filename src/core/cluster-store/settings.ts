@@ -65,9 +65,10 @@ export function parseClusterStore(given: GivenClusterStore): ClusterStoreSetting
   }
   const match = /^(consul|etcd):\/\/([^/]+)(?:\/(.*))?$/s.exec(store);
   if (match === null) {
-    // compat: up to the colon.
-    const text = `discovery initialization failed (discovery service not supported): --cluster-store is ${JSON.stringify(shownUrl(store))}, expected consul://HOST:PORT or etcd://HOST:PORT, with several hosts as HOST:PORT,HOST:PORT`;
-    throw new SyntaxError(text);
+    // compat: dockerd's words.
+    const failure = "discovery initialization failed (discovery service not supported)";
+    const expected = "consul://HOST:PORT or etcd://HOST:PORT, with several hosts as HOST:PORT,HOST:PORT";
+    throw new SyntaxError(`${failure}: --cluster-store is ${JSON.stringify(shownUrl(store))}, expected ${expected}`);
   }
   const [, kind, hosts = "", path = ""] = match as unknown as [string, "consul" | "etcd", string, string?];
   if (advertise !== "") splitAdvertise(advertise);

@@ -45,9 +45,13 @@ function shownPlace(place: string): string {
     // The path of a caching proxy has another URL, and so has a list of URLs.
     path.replace(/:\/\/[^/]*@/g, `://${maskedAccount}`),
     query === undefined ? "" : `?${shownQuery(query)}`,
-    // A plain fragment is the branch and directory of a git address.
-    fragment === undefined ? "" : `#${/[=@?]/.test(fragment) ? mask : fragment}`,
+    fragment === undefined ? "" : `#${shownFragment(fragment)}`,
   ].join("");
+}
+
+/** A plain fragment is the branch and directory of a git address. */
+function shownFragment(fragment: string): string {
+  return /[=@?]/.test(fragment) ? mask : fragment;
 }
 
 /** The names of parameters are hidden too, because a token may stand alone. */
